@@ -91,6 +91,13 @@ impl Caller {
         })
     }
 
+    /// What its policies say about a request, as if it were in the resource's account.
+    pub fn decide_as_owner(&self, request: &AccessRequest<'_>) -> Ruling {
+        let account = request.resource.split(':').nth(4).unwrap_or_default().into();
+        let owner = Principal { account, ..self.principal.clone() };
+        self.with_conditions(request, |request| self.grants.decide(&owner, request, None))
+    }
+
     /// Returns `false` if its own policies allow an action on no resource, under no condition.
     pub fn may_be_allowed(&self, action: &str) -> bool {
         self.principal.kind == Kind::Root || self.grants.may_allow(action)

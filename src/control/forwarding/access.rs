@@ -102,10 +102,21 @@ fn s3_action(call: &Call) -> Option<String> {
             matches!(action, "GetObject" | "DeleteObject") && call.parameter("versionId").is_some();
         return Some([action, if is_of_version { "Version" } else { "" }].concat());
     }
+    let is_object = !Address::parse(&call.path, None).ok()?.key.is_empty();
+    let names = call.query.split('&').filter_map(|pair| pair.split('=').next());
+    let names = names.filter(|it| !["max-parts", "part-number-marker", "x-id"].contains(it));
+    match (&*call.method, &Vec::from_iter(names)[..]) {
+        ("GET", ["uploadId"])
+            if is_object && call.parameter("uploadId").is_some_and(|it| !it.is_empty()) =>
+        {
+            return Some("ListMultipartUploadParts".to_owned());
+        }
+        ("GET" | "HEAD", ["partNumber"]) if is_object => return Some("GetObject".to_owned()),
+        _ => {}
+    }
     let (_, noun) = OF_S3.iter().find(|(query, _)| *query == call.query.trim_end_matches('='))?;
     let verb =
         ["Get", "Put", "Delete"].into_iter().find(|it| it.eq_ignore_ascii_case(&call.method))?;
-    let is_object = !Address::parse(&call.path, None).ok()?.key.is_empty();
     let action = [verb, if is_object { "Object" } else { "Bucket" }, noun].concat();
     // An emulator would take an operation that S3 lacks for a plain GET, PUT or DELETE.
     let exists = !is_object || matches!(*noun, "Acl" | "Tagging");
@@ -125,8 +136,9 @@ pub(crate) fn needs(exchange: &Exchange<'_>) -> Result<Vec<Need>, Error> {
     for (_, source) in call.headers.iter().filter(|(name, _)| name == "x-amz-copy-source") {
         let Address { bucket, key, .. } =
             Address::parse(source.split(['?', '#']).next().unwrap_or_default(), None)?;
-        // An emulator may also accept a URL or an ARN.
-        let resource = (!bucket.contains(':')).then(|| format!("{bucket}/{key}"));
+        // An emulator may also accept a URL or an ARN, and drop parts of a URL.
+        let resource = (!bucket.contains(':') && !source.contains([';', '\t']))
+            .then(|| format!("{bucket}/{key}"));
         all.push(Need::new(
             "s3",
             if source.contains('?') { "GetObjectVersion" } else { "GetObject" },
@@ -164,8 +176,10 @@ fn resources(exchange: &Exchange<'_>, action: &str) -> Vec<Option<String>> {
         .find(|row| row.0 == service.signing && row.3.split(' ').any(|it| it == action));
     let Some((_, names, start, _)) = row else { return Vec::new() };
     let input = call.header("x-amz-target").map(|_| exchange.input()).unwrap_or_default();
-    // The emulator may read a body that the node cannot, and would then ignore the query.
-    if input.is_null() && (!call.query.is_empty() || call.body.contains(&b'{')) {
+    // The emulator may read a body that the node cannot, find a region in the query, or prefer a number.
+    let has_number =
+        !input["PhoneNumber"].is_null() || !routes::parameters(call, "PhoneNumber").is_empty();
+    if has_number || !call.query.is_empty() || (input.is_null() && call.body.contains(&b'{')) {
         return Vec::new();
     }
     let given = names.split(' ').flat_map(|name| {
@@ -242,7 +256,7 @@ impl Need {
         let rulings = arns.iter().map(|resource| {
             let request = AccessRequest { action, resource, also_in: None, context: &context };
             if self.resource.is_some() {
-                caller.decide(&request, None)
+                caller.decide_as_owner(&request)
             } else {
                 caller.decide_unnamed(&request)
             }
@@ -253,7 +267,14 @@ impl Need {
         if !ruling.is_allowed() {
             return Err(Error::access_denied(access::denial(caller, action, &arns[0], &ruling)));
         }
-        let is_limited = self.action() == ANY && caller.has_limited_actions(&format!("{prefix}:"));
+        // An emulator may take an unknown name for any service, as moto takes `queue` for SQS.
+        let is_limited =
+            match exchange.control.aws.service_of(Some(&exchange.service.signing), None) {
+                Some(_) => {
+                    self.action() == ANY && caller.has_limited_actions(&format!("{prefix}:"))
+                }
+                None => caller.has_limited_actions(""),
+            };
         let Some(unknown) = unknown.take().or(is_limited.then(|| "the exact action".to_owned()))
         else {
             return Ok(());

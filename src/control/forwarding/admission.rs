@@ -52,7 +52,10 @@ impl Proof {
         let is_reserved =
             head.segments().first().is_some_and(|it| OWN_PATHS.contains(&it.as_str()));
         let is_name = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
-        (!is_reserved && signing.len() <= 64 && signing.bytes().all(is_name))
+        // moto serves these as S3, whose policies would not apply.
+        let is_like_s3 =
+            signing.strip_prefix("s3").is_some_and(|it| !["", "tables", "vectors"].contains(&it));
+        (!is_reserved && !is_like_s3 && signing.len() <= 64 && signing.bytes().all(is_name))
             .then_some((proof, signing))
     }
 }
@@ -92,6 +95,9 @@ pub(crate) async fn admit(
             if Proof::of(&call).is_none_or(|(proof, _)| proof != Proof::None) {
                 return Err(sigv4::Refusal::Missing.into());
             }
+            if signing != "s3" {
+                user_pools::admit(control, &mut call)?;
+            }
             control.iam.anonymous()
         }
         (_, None) => return Err(sigv4::Refusal::Missing.into()),
@@ -106,6 +112,14 @@ pub(crate) async fn admit(
     // The emulator might read another key in it than the node.
     if signing == "s3" && proof != Proof::Form && upload_form::boundary(&call).is_some() {
         return Err(Error::bad_request("A form must have its signature in its fields."));
+    }
+    // The chunks are joined after the authorization, which must have seen the emulator's input.
+    let is_chunked = call
+        .headers
+        .iter()
+        .any(|(name, it)| name == "x-amz-content-sha256" && it.starts_with("STREAMING-"));
+    if is_chunked && !(signing == "s3" && call.method == "PUT") {
+        return Err(Error::bad_request("Only an upload to S3 can have an aws-chunked body."));
     }
     check_path(&call)?;
     Ok((call, caller))
@@ -142,11 +156,13 @@ fn check_path(call: &Call) -> Result<(), Error> {
 
 /// The same call without its host and its credentials.
 fn plain(call: &Call, signing: &str) -> Call {
-    const PRIVATE: [&str; 6] = [
+    // moto takes a region from the user agent.
+    const PRIVATE: [&str; 7] = [
         "accept-encoding",
         "authorization",
         "cookie",
         "host",
+        "user-agent",
         "x-amz-security-token",
         "x-moto-account-id",
     ];
@@ -157,9 +173,12 @@ fn plain(call: &Call, signing: &str) -> Call {
         let parsed = Query::parse(&pair);
         let Some((name, value)) = parsed.iter().next() else { continue };
         let lowercase = name.to_ascii_lowercase();
+        // S3 ignores the parameters that applications add for their logs. None of its own looks like these.
+        let is_remark =
+            signing == "s3" && (name.starts_with(char::is_uppercase) || name.starts_with("x-"));
         if MOVED.iter().any(|it| lowercase.starts_with(it)) && call.header(name).is_none() {
             headers.push((lowercase, value.to_owned()));
-        } else if !presigned::is_of_signature(&lowercase) {
+        } else if !is_remark && !presigned::is_of_signature(&lowercase) {
             kept.push(pair.clone());
         }
     }

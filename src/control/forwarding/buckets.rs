@@ -1,14 +1,17 @@
 //! The calls of S3 that concern the cluster: notifications for its functions, which get bridges as in
-//! stacks, and the list of all buckets.
+//! stacks, the creation of buckets, and their list.
+
+use serde_json::json;
 
 use crate::exchange::{Exchange, written};
 use crate::wire::Response;
 use turnpike_assets::s3::{self, Address};
-use turnpike_aws::protocol::xml::{self, Element};
+use turnpike_aws::protocol::xml::{self, Element, Lists};
 use turnpike_catalog::Edit;
 use turnpike_control::wire::Error;
 use turnpike_events::triggers::{QUEUE_PREFIX, Target, Trigger, is_bridge};
 use turnpike_lambda::bridges::part;
+use turnpike_model::arn;
 
 /// The element of a destination, and that of its ARN.
 const FUNCTION: [&str; 2] = ["CloudFunctionConfiguration", "CloudFunction"];
@@ -20,6 +23,8 @@ pub(crate) async fn forward(exchange: &Exchange<'_>, action: &str) -> Result<Res
     let (bucket, bridges) = (Address::parse(&exchange.call.path, None)?.bucket, exchange.bridges());
     let prefix = format!("bucket{}", part(&bucket));
     match action {
+        "CreateBucket" => create(exchange).await,
+        "GetBucketTagging" => exchange.forward_and_edit(add_empty_values).await,
         "PutBucketNotification" => configure(exchange, &bucket, &prefix).await,
         "GetBucketNotification" => {
             exchange
@@ -52,6 +57,55 @@ pub(crate) async fn forward(exchange: &Exchange<'_>, action: &str) -> Result<Res
         }
         _ => exchange.forward().await,
     }
+}
+
+/// Accepts the same configurations as for the cluster's buckets. moto wants exactly the call's region as
+/// the constraint, and drops the tags.
+async fn create(exchange: &Exchange<'_>) -> Result<Response, Error> {
+    let given = xml::read(&exchange.call.body);
+    if given.is_none() && !exchange.call.body.is_empty() {
+        return exchange.forward().await;
+    }
+    let given = given.unwrap_or_default();
+    let region = match given.text_of("LocationConstraint") {
+        None | Some("") => exchange.service.region.as_str(),
+        Some("EU") => "eu-west-1",
+        Some(region) => region,
+    };
+    let endpoint = arn::is_region(region)
+        .then(|| exchange.control.aws.endpoint("s3", region).ok())
+        .flatten()
+        .filter(|it| it.is_emulator());
+    let endpoint = endpoint.ok_or_else(|| {
+        Error::told(400, "InvalidLocationConstraint", "The location constraint must be a region.")
+    })?;
+    let body = (region != "us-east-1").then(|| {
+        xml::write(
+            "CreateBucketConfiguration",
+            None,
+            &json!({"LocationConstraint": region}),
+            Lists::Flattened,
+        )
+    });
+    let response =
+        exchange.send_to(&endpoint, &exchange.with_body(body.unwrap_or_default())).await?;
+    let tags: String = given.all("Tags").flat_map(|it| it.all("Tag")).map(written).collect();
+    if tags.is_empty() || !response.status.is_success() {
+        return Ok(response);
+    }
+    let mut tagging = exchange.with_body(format!("<Tagging><TagSet>{tags}</TagSet></Tagging>"));
+    tagging.query = "tagging".to_owned();
+    let tagged = exchange.send_to(&endpoint, &tagging).await?;
+    Ok(if tagged.status.is_success() { response } else { tagged })
+}
+
+/// moto omits a tag's empty value, which clients require.
+fn add_empty_values(root: &mut Element<'_>) -> Result<(), Error> {
+    let tags = root.children.iter_mut().flat_map(|set| &mut set.children);
+    for tag in tags.filter(|tag| tag.text_of("Value").is_none()) {
+        tag.children.push(Element { name: "Value", ..Element::default() });
+    }
+    Ok(())
 }
 
 fn add_own_buckets(exchange: &Exchange<'_>, root: &mut Element<'_>) -> Result<(), Error> {
@@ -124,7 +178,11 @@ async fn configure(exchange: &Exchange<'_>, bucket: &str, prefix: &str) -> Resul
                 .await?;
         }
     }
-    let response = exchange.forward_as(written(&root)).await?;
+    let response = if ids.is_empty() {
+        exchange.forward().await?
+    } else {
+        exchange.forward_as(written(&root)).await?
+    };
     let removed = existing.into_iter().filter(|id| !ids.contains(id)).collect();
     bridges.close(if response.status.is_success() { removed } else { added }).await?;
     Ok(response)
@@ -149,7 +207,7 @@ async fn validate(
     }
     let named = root.all(FUNCTION[0]).filter_map(|it| it.text_of(FUNCTION[1]));
     let mut functions: Vec<_> =
-        named.filter(|it| exchange.is_own_function(it)).map(str::to_owned).collect();
+        named.filter(|it| exchange.needs_bridge(it)).map(str::to_owned).collect();
     functions.sort();
     functions.dedup();
     let is_checked = exchange.call.header("x-amz-skip-destination-validation") != Some("true");

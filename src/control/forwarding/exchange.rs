@@ -47,14 +47,26 @@ impl Exchange<'_> {
 
     /// Forwards the call with another body.
     pub(crate) async fn forward_as(&self, body: String) -> Result<Response, Error> {
+        self.send(&self.with_body(body)).await
+    }
+
+    pub(crate) fn with_body(&self, body: String) -> Call {
         let mut call = Call { body: body.into(), ..self.call.clone() };
         call.headers.retain(|(name, _)| name != "content-md5" && !name.contains("-checksum-"));
-        self.send(&call).await
+        call
+    }
+
+    pub(crate) async fn send(&self, call: &Call) -> Result<Response, Error> {
+        self.send_to(&self.endpoint, call).await
     }
 
     /// Sends a call with credentials that only an emulator accepts.
-    pub(crate) async fn send(&self, original: &Call) -> Result<Response, Error> {
-        let (aws, endpoint) = (&self.control.aws, &*self.endpoint);
+    pub(crate) async fn send_to(
+        &self,
+        endpoint: &Endpoint,
+        original: &Call,
+    ) -> Result<Response, Error> {
+        let aws = &self.control.aws;
         let failed = |error: turnpike_aws::client::Error| Error::unavailable(error.to_string());
         let mut call = wire::outgoing(original, Arc::clone(&endpoint.origin))?;
         call.target.insert_str(0, &endpoint.base);
@@ -97,6 +109,18 @@ impl Exchange<'_> {
     pub(crate) fn is_own_function(&self, function: &str) -> bool {
         arn::service(function) == Some("lambda")
             && function.split(':').nth(4) == Some(&self.control.settings.account)
+    }
+
+    /// Like [`Self::is_own_function`], with a warning for any other function.
+    pub(crate) fn needs_bridge(&self, function: &str) -> bool {
+        let is_own = self.is_own_function(function);
+        if !is_own {
+            self.control.warn(
+                "The function is not in the cluster's account, so the cluster gets no events."
+                    .to_owned(),
+            );
+        }
+        is_own
     }
 
     /// Invokes a function, whose policy must allow the `source` if there is one. Without an event, it

@@ -15,7 +15,7 @@ use turnpike_mapping::query::Query;
 
 /// Whether a parameter with this lowercase name belongs to a signature, or stands for a header.
 pub(crate) fn is_of_signature(name: &str) -> bool {
-    ["x-amz-", "content-"].iter().any(|start| name.starts_with(start))
+    ["x-amz-", "x-amzn-", "content-"].iter().any(|start| name.starts_with(start))
         || ["awsaccesskeyid", "cache-control", "expires", "signature"].contains(&name)
 }
 

@@ -16,8 +16,7 @@ const OF_EMULATOR: [(&str, &[&str]); 4] = [
     ("ssm", &["Document", "MaintenanceWindow", "Patch"]),
 ];
 /// The operations of Cognito Identity that the cluster serves, by parts of their names.
-const OF_IDENTITIES: [&str; 4] =
-    ["IdentityPoolRoles", "GetCredentials", "GetOpenIdToken", "PrincipalTag"];
+const OF_IDENTITIES: [&str; 3] = ["IdentityPoolRoles", "GetCredentials", "PrincipalTag"];
 
 /// The service that a request is for.
 #[derive(Clone)]

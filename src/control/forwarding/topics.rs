@@ -81,7 +81,7 @@ async fn subscribe(exchange: &Exchange<'_>, mut form: Form) -> Result<Response, 
     let (function, bridges) = (form.text("Endpoint").to_owned(), exchange.bridges());
     if is_bridge(&function) {
         return Err(invalid("the endpoint is the queue of a bridge. Name the function instead"));
-    } else if form.text("Protocol") != "lambda" || !exchange.is_own_function(&function) {
+    } else if form.text("Protocol") != "lambda" || !exchange.needs_bridge(&function) {
         return send(exchange, &form).await;
     }
     // As at AWS, the permission may be added later.

@@ -9,6 +9,7 @@ use crate::exchange::{Exchange, whole};
 use crate::routes;
 use crate::wire::Response;
 use turnpike_catalog::keys;
+use turnpike_control::Control;
 use turnpike_control::wire::aws_json::told;
 use turnpike_control::wire::{Call, Error, if_found};
 use turnpike_http::Body;
@@ -31,6 +32,21 @@ pub(crate) fn is_public(call: &Call) -> bool {
         && routes::operation(call).is_some_and(|name| PUBLIC.split(' ').any(|it| it == name))
 }
 
+/// Admits an unsigned call. moto accepts any confirmation code, so a cluster must not offer these
+/// operations to its network.
+pub(crate) fn admit(control: &Control, call: &mut Call) -> Result<(), Error> {
+    if control.settings.edge_port.is_none()
+        && !call.source_ip.is_some_and(|it| it.to_canonical().is_loopback())
+    {
+        return Err(Error::access_denied(
+            "This node forwards unsigned calls only from its own machine. Set \
+             AWS_ENDPOINT_URL_COGNITO_IDENTITY_PROVIDER to the emulator.",
+        ));
+    }
+    call.headers.retain(|(name, _)| name == "content-type" || name == "x-amz-target");
+    Ok(())
+}
+
 /// A sign-up in a pool that has the cluster's functions as triggers.
 struct SignUp<'a> {
     exchange: &'a Exchange<'a>,
@@ -41,6 +57,10 @@ struct SignUp<'a> {
 
 pub(crate) async fn forward(exchange: &Exchange<'_>, action: &str) -> Result<Response, Error> {
     let input = exchange.input();
+    // The emulator may accept more, and the call would then skip the triggers.
+    if !input.is_object() {
+        return Err(told("SerializationException", "The body must be a JSON object."));
+    }
     if members(&input["LambdaConfig"])
         .any(|(name, it)| name != BEFORE && name != AFTER && it.to_string().contains(":function:"))
     {

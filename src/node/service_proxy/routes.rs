@@ -53,11 +53,10 @@ impl Proxy {
             && request.pass.is_some()
             && routes::may_concern_cluster(signing, request.call)
         {
-            let response =
+            let mut response =
                 self.call_cluster(request, request.to_local(self.node.local.admin)?).await;
-            let status = response.as_ref().map_or_else(|it| it.parts().0, |it| it.status.as_u16());
             // A role does not restrict a function at the emulator, but only the cluster can bridge events.
-            if status != 403 || routes::names_function(request.call) {
+            if routes::names_function(request.call) || !is_declined(&mut response).await? {
                 return response;
             }
         }
@@ -232,6 +231,20 @@ impl Proxy {
     }
 }
 
+/// Whether the cluster has denied a call, or lacks the operation or an identity pool's roles.
+async fn is_declined(response: &mut Result<Response, Error>) -> Result<bool, Error> {
+    Ok(match response {
+        Ok(response) if response.status == 400 => {
+            let code = members(response).await?["__type"].to_string();
+            ["AccessDenied", "ResourceNotFound", "UnsupportedOperation"]
+                .iter()
+                .any(|it| code.contains(it))
+        }
+        Ok(response) => response.status == 403,
+        Err(error) => error.parts().0 == 403,
+    })
+}
+
 /// Reads a response of the Parameter Store, and returns whether it has found anything.
 async fn found(mut response: Response) -> Result<(bool, Response), Error> {
     let members = members(&mut response).await?;
@@ -239,7 +252,7 @@ async fn found(mut response: Response) -> Result<(bool, Response), Error> {
     Ok((response.status.is_success() && !is_empty, response))
 }
 
-/// Parses a response of the Parameter Store. The response keeps its body.
+/// Parses a response in JSON. The response keeps its body.
 async fn members(response: &mut Response) -> Result<Value, Error> {
     let body = response.body.take().whole(MAX_PARAMETERS).await;
     let body = body.map_err(|error| Error::unavailable(error.to_string()))?;

@@ -4,6 +4,7 @@
 //! digits or the hash of the user's login.
 
 use serde_json::{Value, json};
+use tokio::sync::Semaphore;
 use uuid::Uuid;
 
 use super::roles::{HASH_DIGITS, Login, hash};
@@ -26,6 +27,9 @@ const SESSION_SECONDS: i64 = 3600;
 /// The services to which guests are limited, whatever their role allows. AWS has a similar list.
 const FOR_GUESTS: &str =
     "cloudwatch dynamodb execute-api firehose kinesis kms lambda logs s3 ses sns sqs";
+
+/// The node's places for logins, which anybody can start.
+static LOGINS: Semaphore = Semaphore::const_new(64);
 
 fn denied(message: impl Into<String>) -> Error {
     told("NotAuthorizedException", message)
@@ -92,6 +96,9 @@ impl Target<'_> {
     /// Verifies the call's login. Returns `None` for a guest, if the pool admits guests.
     async fn login(&self, pool: &str) -> Result<Option<Login>, Error> {
         let mut logins: Strings = self.input.get("Logins")?.unwrap_or_default();
+        let busy =
+            |_| told("TooManyRequestsException", "Too many logins are in progress. Try again.");
+        let _place = LOGINS.try_acquire().map_err(busy)?;
         let pool = self.describe(pool).await?;
         match logins.pop_first() {
             None if pool["AllowUnauthenticatedIdentities"] == true => Ok(None),
