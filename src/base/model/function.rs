@@ -210,6 +210,9 @@ pub struct Statement {
     /// Whether only calls through the function's URL are allowed.
     #[serde(default)]
     pub invoked_via_url: bool,
+    /// The real ARN of the source, if `source_arn` names one of the cluster's APIs by the caller's region.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub actual_source: Option<String>,
 }
 
 #[cfg(test)]

@@ -31,21 +31,32 @@ impl Policies {
         arn: &str,
         caller: &Caller,
     ) -> Result<bool, turnpike_catalog::Error> {
+        Ok(self.parsed(stored, arn)?.is_some_and(|policy| permits(&policy, arn, caller)))
+    }
+
+    pub(super) fn parsed(
+        &self,
+        stored: &EncodedDocument<Policy>,
+        arn: &str,
+    ) -> Result<Option<Arc<ResourcePolicy>>, turnpike_catalog::Error> {
         if let Some((_, known)) = self.0.get(arn).filter(|known| known.0 == stored.revision()) {
-            return Ok(permits(&known, arn, caller));
+            return Ok(Some(known));
         }
-        match ResourcePolicy::parse(&document(&stored.read()?, arn)) {
+        let mut policy = stored.read()?;
+        for statement in &mut policy.statements {
+            statement.source_arn = statement.actual_source.take().or(statement.source_arn.take());
+        }
+        match ResourcePolicy::parse(&document(&policy, arn)).map(Arc::new) {
             Ok(policy) => {
-                let is_allowed = permits(&policy, arn, caller);
-                self.0.insert(arn.to_owned(), (stored.revision(), Arc::new(policy)));
-                Ok(is_allowed)
+                self.0.insert(arn.to_owned(), (stored.revision(), Arc::clone(&policy)));
+                Ok(Some(policy))
             }
             Err(error) => {
                 tracing::error!(
                     %error, arn,
                     "failed to parse a function's policy; the policy grants no access"
                 );
-                Ok(false)
+                Ok(None)
             }
         }
     }
@@ -221,6 +232,7 @@ mod tests {
                 organization: None,
                 url_authorization: None,
                 invoked_via_url: false,
+                actual_source: None,
             };
             let policy = Policy { revision_id: String::new(), statements: vec![statement] };
             let caller = Caller { principal: service.to_owned(), source_arn: API.to_owned() };

@@ -1,6 +1,8 @@
 //! The permissions of function URLs.
 
-use super::{Functions, policy};
+use std::sync::Arc;
+
+use super::Functions;
 use turnpike_catalog::keys;
 use turnpike_identity::policy::{AccessRequest, Decision, ResourcePolicy};
 use turnpike_model::function_url::ID_LENGTH;
@@ -16,7 +18,7 @@ pub struct UrlAccess {
     /// The function's region, if it is not the cluster's.
     region: Option<String>,
     tags: Strings,
-    policy: Option<ResourcePolicy>,
+    policy: Option<Arc<ResourcePolicy>>,
 }
 
 impl Functions {
@@ -27,9 +29,8 @@ impl Functions {
         let (name, alias) = (&url.function, url.alias.as_deref());
         let function = catalog.get(&keys::function(name)).ok()??.value;
         let arn = self.arn_scope().arn(name, alias);
-        let stored = catalog.get(&keys::function_policy(name, alias)).ok()?;
-        let policy =
-            stored.and_then(|it| ResourcePolicy::parse(&policy::document(&it.value, &arn)).ok());
+        let stored = catalog.read(|it| it.pick(&keys::function_policy(name, alias)));
+        let policy = stored.and_then(|it| self.inner.policies.parsed(&it, &arn).ok()?);
         Some(UrlAccess {
             auth_type: url.auth_type,
             arn,
@@ -63,7 +64,7 @@ impl UrlAccess {
         let (resource, also_in) = (&self.arn, self.region.as_deref());
         evaluate(
             &AccessRequest { action: INVOKE_URL, resource, also_in, context: &context },
-            self.policy.as_ref(),
+            self.policy.as_deref(),
         )
     }
 }

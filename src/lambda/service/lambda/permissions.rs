@@ -24,8 +24,8 @@ impl Target<'_> {
                 "We currently do not support adding policies for $LATEST.",
             ));
         }
-        let statement = self.statement()?;
-        self.check_source_region(&statement)?;
+        let mut statement = self.statement()?;
+        self.correct_source_region(&mut statement)?;
         let key = keys::function_policy(&named.name, named.qualifier.as_deref());
         let (found, revision, edit) = self.begin_change(&named, self.body.text("RevisionId")?)?;
         let mut policy = found.as_ref().map(|found| found.value.clone()).unwrap_or_default();
@@ -40,9 +40,9 @@ impl Target<'_> {
         Ok(Answer::json(201, Members::new().set("Statement", shown)))
     }
 
-    /// Rejects a permission that names one of the cluster's APIs by the caller's region, although the
-    /// API has the cluster's. It would never apply.
-    fn check_source_region(&self, statement: &Statement) -> Result<(), Error> {
+    /// Completes a permission that names one of the cluster's APIs by the caller's region, although the
+    /// API has the cluster's. It would otherwise never apply.
+    fn correct_source_region(&self, statement: &mut Statement) -> Result<(), Error> {
         let parts: Vec<_> =
             statement.source_arn.iter().flat_map(|it| it.split([':', '/'])).collect();
         let ["arn", _, "execute-api", region, _, api, ..] = parts[..] else { return Ok(()) };
@@ -55,12 +55,14 @@ impl Target<'_> {
         {
             return Ok(());
         }
-        Err(errors::invalid(format!(
-            "SourceArn names the API in {region}, but this cluster creates everything in {0}, so \
-             every request would fail. Use {0}, or start every node with --follow-regions and \
-             create the API again.",
-            self.control.settings.region
-        )))
+        let own = &self.control.settings.region;
+        self.control.warn(format!("SourceArn names the API in {region}, but this cluster creates everything in {own}. The \
+             permission applies anyway. For resources in {region}, start every node with --follow-regions."));
+        statement.actual_source = statement
+            .source_arn
+            .as_ref()
+            .map(|it| it.replacen(&format!(":{region}:"), &format!(":{own}:"), 1));
+        Ok(())
     }
 
     /// 404 if nothing was ever permitted; there is no empty policy.
@@ -182,6 +184,7 @@ impl Target<'_> {
             event_source_token: self.body.text("EventSourceToken")?,
             organization: self.body.text("PrincipalOrgID")?,
             url_authorization: self.body.text("FunctionUrlAuthType")?,
+            actual_source: None,
             invoked_via_url: self.body.boolean("InvokedViaFunctionUrl")?.unwrap_or_default(),
         };
         if statement.url_authorization.is_some() && statement.action != INVOKE_URL {
