@@ -22,7 +22,7 @@ const JAVASCRIPT_V3: &str = "client-api-gateway client-apigatewaymanagementapi c
     client-kinesis client-kms client-lambda client-s3 client-scheduler client-secrets-manager \
     client-ses client-sesv2 client-sfn client-sns client-sqs client-ssm client-sts \
     credential-providers lib-dynamodb lib-storage s3-presigned-post s3-request-presigner \
-    util-dynamodb";
+    util-create-request util-dynamodb util-format-url";
 const PIP: &str = "-m pip install --upgrade --no-input --no-user";
 /// The SDKs need no install scripts, and this command may run as root.
 const NPM: &str = "npm install --ignore-scripts --no-audit --no-fund --prefix";

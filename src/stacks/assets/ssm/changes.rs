@@ -59,7 +59,12 @@ impl Target<'_> {
         self.tag_changes()?.apply(&mut before.tags, &TagRules::VALIDATION)?;
         let parameter = self.next_version(before, &value)?;
         check(&parameter, &value)?;
-        let version = Version { value, kind: parameter.kind.clone(), modified: parameter.modified };
+        let version = Version {
+            value,
+            kind: parameter.kind.clone(),
+            modified: parameter.modified,
+            data_type: parameter.data_type.clone(),
+        };
         let sealed = catalog.seal(json!(version).to_string().as_bytes());
         let edit = Edit::new().upsert(&key, found.as_ref(), &parameter);
         let oldest =
@@ -96,10 +101,11 @@ impl Target<'_> {
     fn next_version(&self, before: Parameter, value: &str) -> Result<Parameter, Error> {
         let text = |name| self.input.get::<String>(name);
         if text("Policies")?.is_some_and(|it| it != "[]")
-            || text("DataType")?.is_some_and(|it| it != "text")
+            || text("DataType")?.is_some_and(|it| it != "text" && it != "aws:ec2:image")
         {
             return Err(Error::validation(
-                "Turnpike does not support parameter Policies, and DataType must be 'text'.",
+                "Turnpike does not support parameter Policies, and DataType must be 'text' or \
+                 'aws:ec2:image'.",
             ));
         }
         let asks_advanced = match text("Tier")?.as_deref() {
@@ -114,6 +120,7 @@ impl Target<'_> {
         };
         Ok(Parameter {
             kind: text("Type")?.unwrap_or(before.kind),
+            data_type: text("DataType")?.or(before.data_type).filter(|it| it != "text"),
             version: before.version + 1,
             modified: self.control.clock.seconds(),
             user: self.context.caller.principal.arn.clone(),

@@ -108,7 +108,7 @@ impl Target<'_> {
                     "LastModifiedDate": parameter.modified,
                     "LastModifiedUser": parameter.user,
                     "Policies": [],
-                    "DataType": "text",
+                    "DataType": parameter.data_type.as_deref().unwrap_or("text"),
                 }));
                 Ok(Some(
                     shown

@@ -23,6 +23,9 @@ pub(super) struct Parameter {
     /// The region that it was created in; absent if it follows the cluster's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) region: Option<String>,
+    /// Absent for `text`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) data_type: Option<String>,
 }
 
 impl Document for Parameter {}
@@ -40,4 +43,6 @@ pub(super) struct Version {
     pub(super) kind: String,
     /// Seconds since 1970.
     pub(super) modified: i64,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) data_type: Option<String>,
 }

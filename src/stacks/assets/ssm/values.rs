@@ -57,7 +57,7 @@ impl Target<'_> {
         let Some(sealed) = catalog.get(&key)? else { return Ok(None) };
         let opened =
             catalog.unseal(&sealed.value).and_then(|text| serde_json::from_slice(&text).ok());
-        let Version { mut value, kind, modified } = opened.ok_or_else(|| {
+        let Version { mut value, kind, modified, data_type } = opened.ok_or_else(|| {
             told(
                 "InvalidKeyId",
                 format!("The value of {name} is encrypted with a key that this node doesn't have."),
@@ -73,7 +73,7 @@ impl Target<'_> {
             "Value": value,
             "Version": number,
             "LastModifiedDate": modified,
-            "DataType": "text",
+            "DataType": data_type.as_deref().unwrap_or("text"),
         }))))
     }
 }

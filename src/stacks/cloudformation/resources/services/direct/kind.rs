@@ -20,6 +20,8 @@ pub(super) const NAME: &str = "#Name";
 /// The note that identifies what a creation has affected, for types whose creation succeeds even
 /// if that exists already.
 pub(super) const IDENTITY: &str = "#Identity";
+/// The note of a resource that the emulator could not create, and that the stack does without.
+pub(super) const ABSENT: &str = "#Absent";
 
 type Action = for<'a> fn(&'a Subject<'a>) -> Work<'a>;
 /// Goes from the old properties to the step's.
@@ -204,7 +206,7 @@ impl Subject<'_> {
     /// Waits until a new resource is visible and no change is in progress. Returns its description.
     pub(super) async fn settle(&self) -> Result<Value, Error> {
         let Kind { actions: [_, describe, ..], description, status, .. } = *self.kind;
-        if describe.is_empty() {
+        if describe.is_empty() || self.attribute(ABSENT) == true {
             return Ok(Value::Null);
         }
         let mut wait = Wait::new();

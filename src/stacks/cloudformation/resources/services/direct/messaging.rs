@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::kind::{Api, Fallback, IDENTITY, Kind, Subject, document, resource_of};
+use super::kind::{ABSENT, Api, Fallback, IDENTITY, Kind, Subject, document, resource_of};
 use crate::client::is_passing;
 use crate::resources::services::bridges;
 use crate::resources::services::calls::{Operation, json_call};
@@ -217,10 +217,28 @@ async fn subscribe_bridged(it: &Subject<'_>) -> Result<(), Error> {
         input[format!("Attributes.entry.{at}")] = json!({"key": key, "value": value});
     }
     // Subscribing again returns the existing subscription.
-    let response = it.call("Subscribe", input).change(it).await?;
+    let response = match it.call("Subscribe", input).change(it).await {
+        Err(error) if error.parts().0 == 404 && is_foreign_to_emulator(it).await => {
+            it.warn("The emulator does not have this topic of another account, so no messages will arrive.");
+            let arn = format!("{}:{}", it.text("TopicArn"), it.token("subscription"));
+            it.set(ABSENT, true);
+            it.set("Arn", arn.as_str());
+            json!({"SubscribeResult": {"SubscriptionArn": arn}})
+        }
+        response => response?,
+    };
     it.made(text(&response["SubscribeResult"]["SubscriptionArn"]));
     it.set(IDENTITY, it.id());
     Ok(())
+}
+
+/// Whether the topic is in neither the cluster's account nor its emulator's, as AWS's public topics are.
+async fn is_foreign_to_emulator(it: &Subject<'_>) -> bool {
+    let control = &it.context.stacks.control;
+    let account = it.text("TopicArn").split(':').nth(4).unwrap_or_default();
+    control.settings.forwards
+        && account != control.settings.account
+        && control.aws.outside_account("sns", it.region()).await.as_deref() != Some(account)
 }
 
 async fn update_subscription(it: &Subject<'_>, old: &Value) -> Result<(), Error> {
@@ -233,7 +251,7 @@ async fn update_subscription(it: &Subject<'_>, old: &Value) -> Result<(), Error>
     if it.text("FilterPolicyScope") == "MessageBody" {
         attributes.reverse();
     }
-    for (name, value) in attributes {
+    for (name, value) in attributes.into_iter().filter(|_| it.attribute(ABSENT) != true) {
         let input = json!({"AttributeName": name, "AttributeValue": value});
         it.perform("SetSubscriptionAttributes", input).await?;
     }
