@@ -59,6 +59,10 @@ pub(super) struct Arguments {
     /// not needed if the nodes have an emulator.
     #[arg(long)]
     deploy_tools: bool,
+    /// Make the quickstart the command's HTTPS proxy, so that URLs with AWS's host names lead to it,
+    /// and its own host names need not resolve. Other hosts must be in NO_PROXY.
+    #[arg(long, requires = "command")]
+    proxy: bool,
     /// Run this command with the variables, instead of printing them.
     #[arg(last = true, conflicts_with = "shell")]
     command: Vec<OsString>,
@@ -157,8 +161,18 @@ pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     if has_tools && arguments.data.is_dir() {
         variables.push(("NODE_OPTIONS".to_owned(), Some(node_options(&arguments.data)?)));
     }
+    if arguments.proxy && !target.has_authority {
+        bail!("--proxy needs a quickstart with host names; start it with --urls host");
+    } else if arguments.proxy {
+        let all = [
+            ("HTTPS_PROXY", &*target.admin),
+            ("https_proxy", &target.admin),
+            ("NODE_USE_ENV_PROXY", "1"),
+        ];
+        variables.extend(all.map(|(name, value)| (name.to_owned(), Some(value.to_owned()))));
+    }
     if target.has_authority {
-        let trust = quickstart::trust::variables(&arguments.data)?.into_iter();
+        let trust = quickstart::trust::variables(&arguments.data, arguments.proxy)?.into_iter();
         variables.extend(trust.map(|(name, path)| (name.to_owned(), Some(path))));
     }
     if let [program, words @ ..] = &arguments.command[..] {

@@ -251,7 +251,20 @@ async fn serve(arguments: Arguments) -> anyhow::Result<()> {
     let has_hosts = urls == Urls::Host && arguments.public_url.is_none();
     let (console, mut options) = (Console::new(None), Options::default());
     options.local_authority = has_hosts.then(|| authority(&arguments.data));
-    let node = Node::start_with(config(&arguments, urls, console.clone())?, options).await?;
+    let config = config(&arguments, urls, console.clone())?;
+    if has_hosts || arguments.data.join(local_authority::OF_PROXY).exists() {
+        local_authority::issue_for_proxy(
+            &arguments.data,
+            &arguments.region,
+            Clock::system().seconds(),
+        )?;
+    }
+    let functions = config.functions.as_ref().filter(|_| has_hosts).map(|it| it.directory.clone());
+    let node = Node::start_with(config, options).await?;
+    if let Some(functions) = functions {
+        trust::for_functions(&arguments.data, &functions)
+            .context("can't write the certificate authorities for functions")?;
+    }
     let endpoint = format!("http://{}", node.addresses.edge.unwrap_or(node.addresses.admin));
     let credentials = node.root.credentials.clone();
     let left = Left {
@@ -345,8 +358,8 @@ async fn about_hosts(node: &Node, api: &str, Arguments { data, region, .. }: &Ar
     let advice = match tokio::time::timeout(LOOKUP, tokio::net::lookup_host(&host)).await {
         Ok(Ok(_)) => "",
         _ => {
-            "\n\nOn this machine, only browsers and curl resolve such names. For other programs, \
-            install\nlibnss-myhostname, add the name to /etc/hosts, or start with --urls path."
+            "\n\nOn this machine, only browsers and curl resolve such names. Run other programs with\n\
+             `turnpike env --proxy -- COMMAND`, install libnss-myhostname, or start with --urls path."
         }
     };
     format!(

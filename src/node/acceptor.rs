@@ -10,6 +10,7 @@ use tokio::net::TcpStream;
 
 use super::config::{Config, Options, Proxies};
 use super::control_threads::ControlThreads;
+use super::edge_protocols;
 use super::files::Reserve;
 use super::handlers::Role;
 use super::portals::Sites;
@@ -155,26 +156,20 @@ impl Worker {
         }
     }
 
-    /// Waits for the first byte. Applications put `https://` before the host of any request, so the
-    /// edge listener has both protocols on one port.
-    async fn starts_with_tls(&self, socket: &TcpStream) -> io::Result<bool> {
-        /// The type of a handshake record (RFC 8446, 5.1).
-        const HANDSHAKE: u8 = 22;
-        let mut first = [0];
+    async fn leads_to_tls(&self, socket: &mut TcpStream) -> io::Result<bool> {
         tokio::select! {
-            peeked = tokio::time::timeout(HEAD_DEADLINE, socket.peek(&mut first)) => peeked??,
-            () = self.server.giving_up() => return Err(io::ErrorKind::ConnectionAborted.into()),
-        };
-        Ok(first == [HANDSHAKE])
+            is = tokio::time::timeout(HEAD_DEADLINE, edge_protocols::leads_to_tls(socket)) => is?,
+            () = self.server.giving_up() => Err(io::ErrorKind::ConnectionAborted.into()),
+        }
     }
 
     async fn secure(
         &self,
-        socket: TcpStream,
+        mut socket: TcpStream,
         proxied: Option<&Proxied>,
     ) -> io::Result<ClientStream> {
         let Some(handshakes) = &self.handshakes else { return Ok(ClientStream::Plain(socket)) };
-        if self.role == Role::Edge && !Box::pin(self.starts_with_tls(&socket)).await? {
+        if self.role == Role::Edge && !Box::pin(self.leads_to_tls(&mut socket)).await? {
             return Ok(ClientStream::Plain(socket));
         }
         let client = match proxied {

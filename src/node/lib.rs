@@ -17,6 +17,7 @@ mod credentials;
 mod data_plane;
 mod departure;
 mod drains;
+mod edge_protocols;
 mod encryption;
 mod events;
 mod failures;

@@ -2,7 +2,9 @@
 //!
 //! Users may add the authority to a trust store, so it is kept between runs, and name constraints
 //! restrict it to this machine. The server certificate is issued again at every start.
+//! AWS's host names have a second authority, which only the commands of `turnpike env --proxy` trust.
 
+use std::collections::BTreeSet;
 use std::fs::{self, DirBuilder, File};
 use std::io::{ErrorKind, Write};
 use std::net::{Ipv4Addr, Ipv6Addr};
@@ -23,7 +25,13 @@ use turnpike_model::local_hosts;
 
 /// The file in the data directory that clients must trust.
 pub(super) const CERTIFICATE: &str = "ca.pem";
-const KEY: &str = "ca.key";
+/// The same for AWS's host names.
+pub(super) const OF_PROXY: &str = "proxy-ca.pem";
+/// The regions in the certificate for AWS's host names, because a wildcard covers only one label. A
+/// name also stands for those with lower numbers.
+const REGIONS: &str = "af-south-1 ap-east-2 ap-northeast-3 ap-south-2 ap-southeast-7 ca-central-1 \
+    ca-west-1 eu-central-2 eu-north-1 eu-south-2 eu-west-3 il-central-1 me-central-1 me-south-1 \
+    mx-central-1 sa-east-1 sa-west-1 us-east-2 us-west-2";
 const AUTHORITY_VALIDITY: Duration = Duration::days(3650);
 /// Some clients reject server certificates that are valid for more than 398 days.
 const SERVER_VALIDITY: Duration = Duration::days(365);
@@ -35,39 +43,66 @@ pub(super) fn issue(data: &Path, region: &str, now: i64) -> anyhow::Result<PathB
     let (directory, now) = (data.join("tls"), OffsetDateTime::from_unix_timestamp(now)?);
     let created = DirBuilder::new().recursive(true).mode(0o700).create(&directory);
     created.with_context(|| format!("can't create {}", directory.display()))?;
-    let issuer = authority(data, now)?;
-    let mut server = parameters("localhost", now, SERVER_VALIDITY);
+    let issuer = authority(&data.join(CERTIFICATE), ("quickstart", "localhost"), now)?;
     let regional = format!("*.execute-api.{region}.localhost");
     let (apis, functions) =
         (local_hosts::of_api("*", region), local_hosts::of_function("*", region));
     let names =
         ["localhost", "*.execute-api.localhost", &regional, &apis, &functions, "127.0.0.1", "::1"];
-    server.subject_alt_names = CertificateParams::new(names.map(str::to_owned))?.subject_alt_names;
+    sign(&directory.join("default"), &names.map(str::to_owned), &issuer, now)?;
+    Ok(directory)
+}
+
+/// Adds the certificate for AWS's host names to the directory that [`issue`] has made.
+pub(super) fn issue_for_proxy(data: &Path, region: &str, now: i64) -> anyhow::Result<()> {
+    let now = OffsetDateTime::from_unix_timestamp(now)?;
+    let issuer = authority(&data.join(OF_PROXY), ("quickstart proxy", "amazonaws.com"), now)?;
+    let regions = REGIONS.split(' ').chain([region]).filter_map(|it| it.rsplit_once('-'));
+    let regions = regions.flat_map(|(area, last)| {
+        (1..=last.parse().unwrap_or(0_u8)).map(move |number| format!("{area}-{number}."))
+    });
+    let names = regions.chain([String::new()]).flat_map(|region| {
+        ["", "execute-api.", "s3."].map(|service| format!("*.{service}{region}amazonaws.com"))
+    });
+    sign(&data.join("tls/proxy"), &Vec::from_iter(BTreeSet::from_iter(names)), &issuer, now)
+}
+
+/// Writes a server's certificate and key to the files with this stem.
+fn sign(
+    stem: &Path,
+    names: &[String],
+    issuer: &Issuer<'_, KeyPair>,
+    now: OffsetDateTime,
+) -> anyhow::Result<()> {
+    let mut server = parameters(&names[0], now, SERVER_VALIDITY);
+    server.subject_alt_names = CertificateParams::new(names)?.subject_alt_names;
     server.is_ca = IsCa::ExplicitNoCa;
     server.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     server.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
     server.use_authority_key_identifier_extension = true;
     let key = KeyPair::generate()?;
-    write(&directory.join("default.key"), &key.serialize_pem(), 0o600)?;
-    write(&directory.join("default.pem"), &server.signed_by(&key, &issuer)?.pem(), 0o644)?;
-    Ok(directory)
+    write(&stem.with_extension("key"), &key.serialize_pem(), 0o600)?;
+    write(&stem.with_extension("pem"), &server.signed_by(&key, issuer)?.pem(), 0o644)
 }
 
 /// Loads the authority, or creates one if it is missing, damaged or about to expire.
-fn authority(data: &Path, now: OffsetDateTime) -> anyhow::Result<Issuer<'static, KeyPair>> {
-    let mut authority = parameters("Turnpike quickstart authority", now, AUTHORITY_VALIDITY);
+fn authority(
+    path: &Path,
+    (name, domain): (&str, &str),
+    now: OffsetDateTime,
+) -> anyhow::Result<Issuer<'static, KeyPair>> {
+    let mut authority = parameters(&format!("Turnpike {name} authority"), now, AUTHORITY_VALIDITY);
     authority.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     authority.key_usages = vec![KeyUsagePurpose::KeyCertSign];
     let permitted_subtrees = vec![
-        GeneralSubtree::DnsName("localhost".to_owned()),
+        GeneralSubtree::DnsName(domain.to_owned()),
         GeneralSubtree::IpAddress(CidrSubnet::from_addr_prefix(Ipv4Addr::LOCALHOST.into(), 32)),
         GeneralSubtree::IpAddress(CidrSubnet::from_addr_prefix(Ipv6Addr::LOCALHOST.into(), 128)),
     ];
     authority.name_constraints =
         Some(NameConstraints { permitted_subtrees, excluded_subtrees: Vec::new() });
-    let path = data.join(CERTIFICATE);
-    if let Some(certificate) = read(&path)? {
-        let key = read(&data.join(KEY))?;
+    if let Some(certificate) = read(path)? {
+        let key = read(&path.with_extension("key"))?;
         if let Some(key) = key.and_then(|key| usable_key(&certificate, &key, now)) {
             return Ok(Issuer::new(authority, key));
         }
@@ -78,8 +113,8 @@ fn authority(data: &Path, now: OffsetDateTime) -> anyhow::Result<Issuer<'static,
         ));
     }
     let key = KeyPair::generate()?;
-    write(&data.join(KEY), &key.serialize_pem(), 0o600)?;
-    write(&path, &authority.self_signed(&key)?.pem(), 0o644)?;
+    write(&path.with_extension("key"), &key.serialize_pem(), 0o600)?;
+    write(path, &authority.self_signed(&key)?.pem(), 0o644)?;
     Ok(Issuer::new(authority, key))
 }
 
@@ -131,7 +166,7 @@ mod tests {
         assert_eq!(on_day(3000), first);
         let renewed = on_day(3651);
         assert_ne!(renewed, first);
-        fs::copy(data.path().join("tls/default.key"), data.path().join(KEY)).expect("copied");
+        fs::copy(data.path().join("tls/default.key"), data.path().join("ca.key")).expect("copied");
         assert_ne!(on_day(3651), renewed);
     }
 }

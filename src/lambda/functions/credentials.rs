@@ -47,9 +47,12 @@ pub struct Credentials {
     pub endpoint: Option<String>,
     /// Further variables that lead the function's SDK to the node's services.
     pub defaults: Vec<(String, String)>,
-    /// The part of an API's host after its ID, if the URLs in the function's variables get this host.
-    pub api_domain: Option<String>,
+    /// Finds the hosts that replace AWS's in the function's variables.
+    pub api_hosts: ApiHosts,
 }
+
+/// Returns the local host of an API by its ID, if it has one.
+type ApiHosts = Arc<dyn Fn(&str) -> Option<String> + Send + Sync>;
 
 /// The services that go to [`Credentials::endpoint`] even if a function sets `AWS_ENDPOINT_URL`.
 const OWN_SERVICES: [&str; 6] =

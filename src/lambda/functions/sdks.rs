@@ -8,6 +8,8 @@ pub const PYTHON: &str = "sdks/python";
 /// runtimes. Version 3 is in the functions directory itself, because ES modules search only the
 /// ancestors of their own directory.
 pub const JAVASCRIPT_V2: &str = "sdks/nodejs16";
+/// The certificate authorities that functions trust instead of the system's, if the file exists.
+pub const AUTHORITIES: &str = "sdks/authorities.pem";
 /// The last major version of Node.js whose runtime includes version 2.
 pub(super) const LAST_WITH_V2: u32 = 16;
 

@@ -166,9 +166,8 @@ impl EnvironmentSpec {
     /// Replaces `/opt`, `/var/task` and the URLs of APIs in a setting of the function.
     fn translate(&self, text: &str) -> String {
         let opt = self.tree.as_ref().map(|tree| tree.opt());
-        let domain = self.credentials.as_ref().and_then(|it| it.api_domain.as_ref());
-        let text =
-            replace_urls(text, |scheme, api, _| Some(format!("{scheme}://{api}{}", domain?)));
+        let host = |api: &str| (self.credentials.as_ref()?.api_hosts)(api);
+        let text = replace_urls(text, |scheme, api, _| Some(format!("{scheme}://{}", host(api)?)));
         Paths { task: &self.package, opt: opt.as_deref() }.translate(&text)
     }
 
@@ -327,6 +326,9 @@ impl EnvironmentSpec {
         variables
             .extend(self.credentials.iter().flat_map(|it| it.endpoints(&self.function_variables)));
         variables.extend(self.xray_daemon.clone().map(|to| owned(("AWS_XRAY_DAEMON_ADDRESS", to))));
+        let authorities = self.runtimes.with_file_name(sdks::AUTHORITIES);
+        variables
+            .extend(authorities.is_file().then(|| owned(("SSL_CERT_FILE", text(&authorities)))));
         variables.extend(self.search_paths().into_iter().map(owned));
         let configured = self.function_variables.iter();
         variables.extend(configured.map(|(name, value)| (name.clone(), self.translate(value))));

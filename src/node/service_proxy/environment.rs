@@ -5,8 +5,10 @@ use std::sync::Arc;
 use super::Proxy;
 use super::pass::{PATH, Pass};
 use turnpike_aws::client::{As, CLUSTER_SERVICES, ClusterService, Session};
+use turnpike_catalog::keys;
 use turnpike_functions::{Credentials, CredentialsOf};
 use turnpike_iam::{Issued, Untrusted};
+use turnpike_model::id::ApiId;
 
 /// The service that functions' roles have to trust.
 const LAMBDA: &str = "lambda.amazonaws.com";
@@ -43,19 +45,19 @@ impl Proxy {
                 None => return Ok(None),
             },
         };
+        let (catalog, control) = (self.node.catalog.clone(), self.node.control.clone());
         Ok(Some(Credentials {
             access_key_id: session.access_key_id.clone(),
             secret_access_key: session.secret_access_key.clone(),
             session_token: session.token.clone(),
             expires: Some(session.expires.map_or(expires, |own| own.min(expires))),
             endpoint: is_own.then(|| format!("http://{}", self.node.local.admin)),
-            // Without an emulator, a URL may name an API that is really at AWS.
-            api_domain: self
-                .node
-                .control
-                .local_endpoint("")
-                .filter(|_| self.emulated.all)
-                .map(|it| it.host),
+            api_hosts: Arc::new(move |api| {
+                let id = ApiId::new(api);
+                let is_here = catalog
+                    .read(|it| it.exists(&keys::rest_api(&id)) || it.exists(&keys::api(&id)));
+                Some(control.local_endpoint(api).filter(|_| is_here)?.host)
+            }),
             defaults: self.variables(&pass, is_own.then_some(&*session)),
         }))
     }
@@ -141,7 +143,9 @@ impl Proxy {
     fn proxied_hosts(&self) -> String {
         if self.emulated.all {
             // These hosts are not endpoints of AWS's APIs.
-            return format!(r"^(?!checkip\.|.*\.(elb|compute|compute-1)\.).*\.{AWS_DOMAINS}");
+            return format!(
+                r"^(?!checkip\.|ip-ranges\.|truststore\.|.*\.(elb|compute|compute-1)\.).*\.{AWS_DOMAINS}"
+            );
         }
         let outside = self.emulated.services.iter().map(|(name, _)| *name);
         // Older SDKs call SQS at `queue.amazonaws.com`.

@@ -20,6 +20,7 @@ const GATEWAYS = /\.execute-api\.|(^|\.)localhost$|^127\.0\.0\.1$/i
 // A quickstart's own names. They may not resolve, and the function does not trust their authority.
 const LOCAL_HOSTS = /\.(amazonaws\.com|on\.aws)\.localhost(:\d+)?$/
 const SCOPE = /(\/|%2F)execute-api(\/|%2F)aws4_request/
+const MAX_REDIRECTS = 20
 const agent = new http.Agent({ keepAlive: true })
 const { request } = http
 
@@ -109,7 +110,7 @@ async function fetchFromProxy(asked, options) {
 function redirectFetch() {
   const original = globalThis.fetch
   if (!original) return
-  globalThis.fetch = async (input, init) => {
+  globalThis.fetch = async function send(input, init, redirects = 0) {
     const own = input instanceof Request ? input : undefined
     const url = new URL(own?.url ?? String(input))
     const headers = [...new Headers(init?.headers ?? own?.headers)]
@@ -117,7 +118,15 @@ function redirectFetch() {
     if (!options) return original(input, init)
     const asked = new Request(input, init)
     // A body can add its content type.
-    return fetchFromProxy(asked, { ...options, headers: { ...Object.fromEntries(asked.headers), ...options.headers } })
+    options.headers = { ...Object.fromEntries(asked.headers), ...options.headers }
+    const response = await fetchFromProxy(asked, options)
+    const next = [301, 302, 303, 307, 308].includes(response.status) && response.headers.get('location')
+    const keepsMethod = response.status > 303 && asked.method !== 'GET'
+    if (!next || keepsMethod || asked.redirect !== 'follow' || redirects >= MAX_REDIRECTS) return response
+    await response.arrayBuffer()
+    const to = new URL(next, url)
+    const kept = headers.filter(([name]) => to.origin === url.origin && !name.startsWith('content-'))
+    return send(to, { headers: kept, signal: asked.signal }, redirects + 1)
   }
 }
 
