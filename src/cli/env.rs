@@ -61,7 +61,7 @@ pub(super) struct Arguments {
     deploy_tools: bool,
     /// Make the quickstart the command's HTTPS proxy, so that URLs with AWS's host names lead to it,
     /// and its own host names need not resolve. Other hosts must be in NO_PROXY.
-    #[arg(long, requires = "command")]
+    #[arg(long, requires = "command", conflicts_with = "admin_url")]
     proxy: bool,
     /// Run this command with the variables, instead of printing them.
     #[arg(last = true, conflicts_with = "shell")]
@@ -162,8 +162,12 @@ pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
         variables.push(("NODE_OPTIONS".to_owned(), Some(node_options(&arguments.data)?)));
     }
     if arguments.proxy && !target.has_authority {
-        bail!("--proxy needs a quickstart with host names; start it with --urls host");
+        bail!("--proxy needs a quickstart that runs with --urls host, and without --public-url");
     } else if arguments.proxy {
+        let exempt = variable("no_proxy").or_else(|| variable("NO_PROXY")).unwrap_or_default();
+        if exempt.split(',').any(|it| it.trim() == "localhost") {
+            output::mention("NO_PROXY has localhost, so the host names of APIs bypass the proxy");
+        }
         let all = [
             ("HTTPS_PROXY", &*target.admin),
             ("https_proxy", &target.admin),
@@ -233,7 +237,7 @@ fn target(Arguments { data, admin_url, region, .. }: &Arguments) -> anyhow::Resu
                 credentials,
                 token: None,
                 emulator,
-                has_authority: left.urls == quickstart::Urls::Host,
+                has_authority: left.has_hosts,
             })
         }
         (None, Some(url)) => of_cluster(&url, None),

@@ -101,6 +101,9 @@ pub(super) struct Left {
     pub(super) aws_endpoint: Option<String>,
     #[serde(default)]
     pub(super) urls: Urls,
+    /// Whether APIs have host names, which a public URL prevents.
+    #[serde(default)]
+    pub(super) has_hosts: bool,
     /// Whether the endpoint forwards calls to the emulator, which releases before 0.4.0 do not.
     #[serde(default)]
     pub(super) forwards: bool,
@@ -275,6 +278,7 @@ async fn serve(arguments: Arguments) -> anyhow::Result<()> {
         backend_port,
         aws_endpoint: arguments.aws_endpoint.clone(),
         urls,
+        has_hosts,
         forwards: arguments.aws_endpoint.is_some(),
     };
     // Locked for as long as this runs: see `running`.

@@ -27,7 +27,7 @@ use turnpike_model::local_hosts;
 pub(super) const CERTIFICATE: &str = "ca.pem";
 /// The same for AWS's host names.
 pub(super) const OF_PROXY: &str = "proxy-ca.pem";
-/// The regions in the certificate for AWS's host names, because a wildcard covers only one label. A
+/// The regions in the certificates, because a wildcard covers only one label. A
 /// name also stands for those with lower numbers.
 const REGIONS: &str = "af-south-1 ap-east-2 ap-northeast-3 ap-south-2 ap-southeast-7 ca-central-1 \
     ca-west-1 eu-central-2 eu-north-1 eu-south-2 eu-west-3 il-central-1 me-central-1 me-south-1 \
@@ -45,11 +45,11 @@ pub(super) fn issue(data: &Path, region: &str, now: i64) -> anyhow::Result<PathB
     created.with_context(|| format!("can't create {}", directory.display()))?;
     let issuer = authority(&data.join(CERTIFICATE), ("quickstart", "localhost"), now)?;
     let regional = format!("*.execute-api.{region}.localhost");
-    let (apis, functions) =
-        (local_hosts::of_api("*", region), local_hosts::of_function("*", region));
-    let names =
-        ["localhost", "*.execute-api.localhost", &regional, &apis, &functions, "127.0.0.1", "::1"];
-    sign(&directory.join("default"), &names.map(str::to_owned), &issuer, now)?;
+    let names = ["localhost", "*.execute-api.localhost", &regional, "127.0.0.1", "::1"];
+    let mut names = names.map(str::to_owned).to_vec();
+    names.push(local_hosts::of_function("*", region));
+    names.extend(regions(region).iter().map(|it| local_hosts::of_api("*", it)));
+    sign(&directory.join("default"), &names, &issuer, now)?;
     Ok(directory)
 }
 
@@ -57,14 +57,22 @@ pub(super) fn issue(data: &Path, region: &str, now: i64) -> anyhow::Result<PathB
 pub(super) fn issue_for_proxy(data: &Path, region: &str, now: i64) -> anyhow::Result<()> {
     let now = OffsetDateTime::from_unix_timestamp(now)?;
     let issuer = authority(&data.join(OF_PROXY), ("quickstart proxy", "amazonaws.com"), now)?;
-    let regions = REGIONS.split(' ').chain([region]).filter_map(|it| it.rsplit_once('-'));
-    let regions = regions.flat_map(|(area, last)| {
-        (1..=last.parse().unwrap_or(0_u8)).map(move |number| format!("{area}-{number}."))
+    let mut names = vec!["*.amazonaws.com".to_owned(), "*.s3.amazonaws.com".to_owned()];
+    for region in regions(region) {
+        names.extend(
+            ["", "execute-api.", "s3.", "s3-"]
+                .map(|service| format!("*.{service}{region}.amazonaws.com")),
+        );
+    }
+    sign(&data.join("tls/proxy"), &names, &issuer, now)
+}
+
+fn regions(own: &str) -> BTreeSet<String> {
+    let areas = REGIONS.split(' ').filter_map(|it| it.rsplit_once('-'));
+    let all = areas.flat_map(|(area, last)| {
+        (1..=last.parse().unwrap_or(0_u8)).map(move |number| format!("{area}-{number}"))
     });
-    let names = regions.chain([String::new()]).flat_map(|region| {
-        ["", "execute-api.", "s3."].map(|service| format!("*.{service}{region}amazonaws.com"))
-    });
-    sign(&data.join("tls/proxy"), &Vec::from_iter(BTreeSet::from_iter(names)), &issuer, now)
+    all.chain([own.to_owned()]).collect()
 }
 
 /// Writes a server's certificate and key to the files with this stem.

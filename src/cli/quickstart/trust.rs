@@ -14,6 +14,10 @@ const REPLACING: [&str; 3] = ["SSL_CERT_FILE", "CURL_CA_BUNDLE", "REQUESTS_CA_BU
 /// The variable of Node.js, which adds to its own authorities.
 const ADDING: &str = "NODE_EXTRA_CA_CERTS";
 
+/// These would override a user's configuration files, so they are set only if they have a value, or for
+/// the proxy.
+const OVERRIDING: [&str; 2] = ["AWS_CA_BUNDLE", "GIT_SSL_CAINFO"];
+
 /// Writes a bundle for each variable, with what it trusts now and the local authority. Returns the
 /// variables with the paths of their bundles.
 pub(crate) fn variables(
@@ -31,7 +35,9 @@ pub(crate) fn variables(
     let read =
         |path: PathBuf| Some(String::from_utf8_lossy(&std::fs::read(path).ok()?).into_owned());
     let (system, mut all) = (openssl_probe::probe().cert_file.and_then(read), Vec::new());
-    for name in REPLACING.into_iter().chain([ADDING]) {
+    let overriding =
+        OVERRIDING.into_iter().filter(|it| has_proxy || std::env::var_os(it).is_some());
+    for name in REPLACING.into_iter().chain([ADDING]).chain(overriding) {
         let default = if name == ADDING { Some(String::new()) } else { system.clone() };
         let current = std::env::var_os(name).and_then(|path| read(path.into()));
         // A bundle without the system's authorities would break the shell's other connections.

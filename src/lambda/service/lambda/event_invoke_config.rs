@@ -214,17 +214,21 @@ impl Target<'_> {
     /// their sources, or warn in their events.
     pub(super) fn warn_of_unreachable_source(&self, function: &str, statement: &Statement) {
         let service = statement.principal.split('.').next().unwrap_or_default();
-        let is_relayed = match service {
-            "events" => self.control.emulates(service),
-            "cognito-idp" | "s3" | "sns" => self.control.settings.forwards,
-            _ => false,
-        };
+        let is_relayed = service == "events" && self.control.emulates(service);
         if OUTSIDE_SOURCES.split(' ').any(|known| known == service)
             && !is_relayed
             && self.call.header("user-agent") != Some("cloudformation.amazonaws.com")
         {
-            self.control.warn(format!(
-                "{function} allows {service}, a service that cannot reach the cluster, so no events \
+            if self.control.settings.forwards && matches!(service, "cognito-idp" | "s3" | "sns") {
+                tracing::info!(
+                    function,
+                    service,
+                    "a function allows an emulated service; no events will arrive from a source \
+                     that is not set up through the cluster's endpoint"
+                );
+                return;
+            }
+            self.control.warn(format!( "{function} allows {service}, a service that cannot reach the cluster, so no events \
                  will arrive; declare the source in a stack, or send the events to an SQS queue \
                  with an event source mapping (see docs/events.md#sources-without-a-bridge)"
             ));
