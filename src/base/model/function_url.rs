@@ -7,9 +7,6 @@ use crate::function::FunctionName;
 use crate::http::Cors;
 use crate::id::ApiId;
 
-/// The length of a URL's ID, as at AWS. The IDs of APIs are shorter.
-pub const ID_LENGTH: usize = 32;
-
 /// The URL of a function or an alias.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct FunctionUrl {

@@ -109,8 +109,15 @@ pub(crate) async fn admit(
         return Err(Error::told(400, "XAmzContentSHA256Mismatch", message));
     }
     let call = plain(&call, signing);
+    check_body(&call, proof, signing)?;
+    check_path(&call)?;
+    Ok((call, caller))
+}
+
+/// Rejects a body that an emulator could read differently.
+fn check_body(call: &Call, proof: Proof, signing: &str) -> Result<(), Error> {
     // The emulator might read another key in it than the node.
-    if signing == "s3" && proof != Proof::Form && upload_form::boundary(&call).is_some() {
+    if signing == "s3" && proof != Proof::Form && upload_form::boundary(call).is_some() {
         return Err(Error::bad_request("A form must have its signature in its fields."));
     }
     // The chunks are joined after the authorization, which must have seen the emulator's input.
@@ -121,8 +128,7 @@ pub(crate) async fn admit(
     if is_chunked && !(signing == "s3" && call.method == "PUT") {
         return Err(Error::bad_request("Only an upload to S3 can have an aws-chunked body."));
     }
-    check_path(&call)?;
-    Ok((call, caller))
+    Ok(())
 }
 
 /// The frame charges memory for the bodies that are parsed.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::Functions;
 use turnpike_catalog::keys;
 use turnpike_identity::policy::{AccessRequest, Decision, ResourcePolicy};
-use turnpike_model::function_url::ID_LENGTH;
+use turnpike_model::id::URL_ID_LENGTH;
 use turnpike_model::rest::Strings;
 
 /// The action of a call to a function's URL.
@@ -24,7 +24,7 @@ pub struct UrlAccess {
 impl Functions {
     /// The function URL whose API has this ID.
     pub fn url(&self, id: &str) -> Option<UrlAccess> {
-        let catalog = (id.len() == ID_LENGTH).then_some(&self.inner.catalog)?;
+        let catalog = (id.len() == URL_ID_LENGTH).then_some(&self.inner.catalog)?;
         let url = catalog.get(&keys::function_urls().key(id)).ok()??.value;
         let (name, alias) = (&url.function, url.alias.as_deref());
         let function = catalog.get(&keys::function(name)).ok()??.value;

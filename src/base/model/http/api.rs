@@ -3,8 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Cors, Integration};
-use crate::function_url;
-use crate::id::ApiId;
+use crate::id::{ApiId, URL_ID_LENGTH};
 use crate::rest::behavior::BehaviorVersion;
 use crate::rest::{IpAddressType, Strings, TransferMode, spelled};
 
@@ -59,7 +58,7 @@ impl Api {
     /// The transfer mode of an HTTP API's integration, if it or the API's tag has one.
     pub fn transfer_mode_of(&self, integration: &Integration) -> Option<TransferMode> {
         let of_tag = || TransferMode::parse(self.tags.get(TRANSFER_MODE_TAG)?);
-        let is_function_url = self.id.as_str().len() == function_url::ID_LENGTH;
+        let is_function_url = self.id.as_str().len() == URL_ID_LENGTH;
         integration
             .transfer_mode
             .or_else(of_tag)

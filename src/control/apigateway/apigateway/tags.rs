@@ -121,26 +121,23 @@ impl Target<'_> {
     /// Where each kind of thing keeps its tags: a line for each.
     fn find_tagged(&self, documents: &Documents<'_>, thing: &Taggable) -> Result<Tagged, Error> {
         let absent = |message: &'static str| move || Error::not_found(message);
+        let no_stage = absent("Invalid stage identifier specified");
         match thing {
             Taggable::RestApi(api) => {
                 found_api(documents, keys::rest_api(api), of_rest_api, || self.unknown_api(api))
             }
             Taggable::Stage(api, stage) => {
-                let unknown = absent("Invalid stage identifier specified");
-                found(documents, keys::stage(api, stage), |stage| &mut stage.tags, unknown)
+                found(documents, keys::stage(api, stage), |stage| &mut stage.tags, no_stage)
             }
             Taggable::Api(api) => {
                 let unknown =
                     || Error::not_found(format!("Invalid API identifier specified {api}"));
                 found_api(documents, keys::api(api), |it| (&mut it.tags, &mut it.behavior), unknown)
             }
+            // The stage of a function URL has no API.
+            Taggable::ApiStage(api, _) if !documents.exists(&keys::api(api)) => Err(no_stage()),
             Taggable::ApiStage(api, stage) => {
-                let unknown = absent("Invalid stage identifier specified");
-                // The stage of a function URL has no API.
-                if !documents.exists(&keys::api(api)) {
-                    return Err(unknown());
-                }
-                found(documents, keys::api_stage(api, stage), |stage| &mut stage.tags, unknown)
+                found(documents, keys::api_stage(api, stage), |stage| &mut stage.tags, no_stage)
             }
             Taggable::ApiKey(key) => {
                 let unknown = absent(api_keys::MISSING);

@@ -7,9 +7,9 @@ use turnpike_control::access::Needs;
 use turnpike_control::wire::{Answer, Error, Input, Members};
 use turnpike_functions::Reference;
 use turnpike_model::function::{FunctionName, LATEST};
-use turnpike_model::function_url::{FunctionUrl, ID_LENGTH};
+use turnpike_model::function_url::FunctionUrl;
 use turnpike_model::http::Cors;
-use turnpike_model::id::{ApiId, lowercase_alphanumeric};
+use turnpike_model::id::{ApiId, URL_ID_LENGTH, lowercase_alphanumeric};
 use turnpike_model::local_hosts;
 use turnpike_observe::clock::rfc3339;
 use turnpike_upgrade::members::require_upgraded;
@@ -50,7 +50,7 @@ impl Target<'_> {
             Some(found) => FunctionUrl { modified: now, ..found.value.clone() },
             None if !is_new => return Err(errors::no_resource()),
             None => FunctionUrl {
-                id: ApiId::new(lowercase_alphanumeric(ID_LENGTH)),
+                id: ApiId::new(lowercase_alphanumeric(URL_ID_LENGTH)),
                 function: named.name.clone(),
                 alias: named.qualifier.clone(),
                 auth_type: "AWS_IAM".to_owned(),

@@ -45,19 +45,7 @@ impl Target<'_> {
         let body = &self.payload().await?.bytes;
         let (name, catalog, region) =
             (&self.address.bucket, &self.control.catalog, &self.control.settings.region);
-        if !is_name(name) {
-            return Err(Error::told(
-                400,
-                "InvalidBucketName",
-                "The specified bucket is not valid.",
-            ));
-        } else if OWN_PATHS.contains(&name.as_str()) || name == "health" {
-            return Err(Error::told(
-                409,
-                "BucketAlreadyExists",
-                "The requested bucket name is not available.",
-            ));
-        }
+        check_name(name)?;
         let lock = self.call.header("x-amz-bucket-object-lock-enabled");
         if lock.is_some_and(|it| it.eq_ignore_ascii_case("true")) {
             return Err(super::errors::not_implemented("Object Lock"));
@@ -148,4 +136,17 @@ impl Target<'_> {
         self.commit(change, None).await?;
         Ok(Answer::empty(204))
     }
+}
+
+fn check_name(name: &str) -> Result<(), Error> {
+    if !is_name(name) {
+        return Err(Error::told(400, "InvalidBucketName", "The specified bucket is not valid."));
+    } else if OWN_PATHS.contains(&name) || name == "health" {
+        return Err(Error::told(
+            409,
+            "BucketAlreadyExists",
+            "The requested bucket name is not available.",
+        ));
+    }
+    Ok(())
 }

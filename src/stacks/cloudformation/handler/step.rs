@@ -237,7 +237,12 @@ impl<'a> Step<'a> {
         collection: &'static str,
     ) -> Result<Option<String>, Error> {
         let Context { stacks: Stacks { store, .. }, stack, client, claim } = self.context;
-        let request = super::bucket_urls::localize(self, request)?;
+        let request = super::bucket_urls::localize(
+            self.context.stacks,
+            (stack, self.region()),
+            request,
+            |it| self.warn(it),
+        )?;
         let Request { method, path, query, headers, .. } = &request;
         let key = stack
             .journal()

@@ -18,8 +18,9 @@ use turnpike_http::{Body, RequestUri};
 use turnpike_iam::{CallerCache, KnownCaller};
 use turnpike_identity::policy::{AccessRequest, Asker, Decision, Layer, Ruling};
 use turnpike_identity::sigv4::{self, Service};
+use turnpike_model::arn;
+use turnpike_model::id::URL_ID_LENGTH;
 use turnpike_model::rest::GatewayResponseType;
-use turnpike_model::{arn, function_url};
 use turnpike_observe::execution_log::AccessLine;
 
 /// The header with the token of a session, as secret as its signatures.
@@ -35,7 +36,7 @@ pub(super) async fn authorize(
     let api = outcome.context().stage().map_or("", |stage| stage.api.as_str());
     if let Some(url) = backends.lambda.functions().and_then(|functions| functions.url(api)) {
         return Box::pin(authorize_url(&url, routed, callers, backends, outcome)).await;
-    } else if api.len() == function_url::ID_LENGTH {
+    } else if api.len() == URL_ID_LENGTH {
         return Err(denied("Forbidden", "a function URL needs a node that runs functions"));
     }
     let caller =

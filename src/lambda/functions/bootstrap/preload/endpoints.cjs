@@ -184,7 +184,9 @@ function presignLocally() {
         Object.defineProperty(config, 's3', {
           configurable: true,
           get: () => (config.endpoint ? undefined : own),
-          set: value => Object.defineProperty(config, 's3', { value, writable: true, enumerable: true }),
+          set(value) {
+            Object.defineProperty(config, 's3', { value, writable: true, enumerable: true })
+          },
         })
       }
     }

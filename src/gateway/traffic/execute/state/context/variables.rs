@@ -127,26 +127,20 @@ impl Context {
             "extendedRequestId" => Cow::Owned(head.extended_id()),
             "requestTime" => Cow::Owned(request_time::with(head.arrived, str::to_owned)),
             "requestTimeEpoch" => Cow::Owned(head.arrived.as_millis().to_string()),
-
             "domainName" if local_hosts::contains(&head.host) => Cow::Owned(self.host_with_port()),
             "domainName" => Cow::Borrowed(&*head.host),
             "domainPrefix" => Cow::Borrowed(head.host.split('.').next().unwrap_or_default()),
             "identity.sourceIp" => Cow::Owned(source_ip(&head.peer)),
             "identity.vpceId" => Cow::Borrowed(self.vpc_endpoint()?.endpoint.as_deref()?),
             "identity.vpcId" => Cow::Borrowed(self.vpc_endpoint()?.vpc.as_deref()?),
-            "identity.accountId" => Cow::Borrowed(&self.caller.as_ref()?.principal.account),
-            "identity.caller" | "identity.user" => {
-                Cow::Borrowed(&self.caller.as_ref()?.principal.id)
-            }
-            "identity.userArn" => Cow::Borrowed(&self.caller.as_ref()?.principal.arn),
-            _ if self.caller.is_some() && name.starts_with("identity.cognito") => {
-                Cow::Borrowed(self.of_identity_pool(name)?)
-            }
-            "identity.accessKey" => Cow::Borrowed(self.caller.as_ref()?.access_key_id()),
             "identity.apiKey" => self.given(name).or(self.key.as_ref().map(|k| k.value()))?.into(),
             "identity.apiKeyId" => Cow::Borrowed(self.key.as_ref()?.id()),
             "identity.userAgent" => Cow::Borrowed(head.headers.last_text("user-agent")?),
-            _ => Cow::Borrowed(self.of_entrance(name).or_else(|| self.given(name))?),
+            _ => Cow::Borrowed(
+                self.of_caller(name)
+                    .or_else(|| self.of_entrance(name))
+                    .or_else(|| self.given(name))?,
+            ),
         })
     }
 
@@ -155,15 +149,20 @@ impl Context {
         self.caller.as_ref()?.principal.cognito_identity()
     }
 
-    fn of_identity_pool(&self, name: &str) -> Option<&str> {
-        let identity = self.cognito_identity()?;
-        match name {
-            "identity.cognitoIdentityPoolId" => Some(identity.pool),
-            "identity.cognitoIdentityId" => Some(identity.id),
-            "identity.cognitoAuthenticationType" => Some(identity.kind),
-            "identity.cognitoAuthenticationProvider" => identity.provider,
-            _ => None,
-        }
+    /// The value of a variable about a caller who has signed the request.
+    fn of_caller(&self, name: &str) -> Option<&str> {
+        let caller = self.caller.as_ref()?;
+        Some(match name.strip_prefix("identity.")? {
+            "accountId" => &caller.principal.account,
+            "caller" | "user" => &caller.principal.id,
+            "userArn" => &caller.principal.arn,
+            "accessKey" => caller.access_key_id(),
+            "cognitoIdentityPoolId" => self.cognito_identity()?.pool,
+            "cognitoIdentityId" => self.cognito_identity()?.id,
+            "cognitoAuthenticationType" => self.cognito_identity()?.kind,
+            "cognitoAuthenticationProvider" => self.cognito_identity()?.provider?,
+            _ => return None,
+        })
     }
 
     /// The value of a variable about the web ACL or the domain name.
