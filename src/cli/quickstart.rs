@@ -368,7 +368,8 @@ async fn about_hosts(node: &Node, api: &str, Arguments { data, region, .. }: &Ar
     };
     format!(
         "\n\nEach API has its own host name, with HTTPS. After `turnpike env`, clients trust it \
-         without --cacert.\n\n  curl https://{host}/{STAGE}/pets --cacert {}{advice}",
+         without --cacert.\n\n  curl https://{host}/{STAGE}/pets --cacert {}{advice}\n\n\
+         Use AWS's clients:",
         word(&authority(data))
     )
 }
@@ -408,13 +409,13 @@ Turnpike is running. Its data is in {data}. Press Ctrl-C to stop it.
   Metrics                  http://{metrics}/metrics{emulator}
   Access key               {key}
   Secret key               {secret}
-  Console, signed in       http://{admin}{link}{portal}{hosts}
+  Console, signed in       http://{admin}{link}{portal}
 
 {made} ({api}) in front of a pet store.
 
 Try it in another shell:
 
-  curl http://{edge}{pets}{curl_https}
+  curl http://{edge}{pets}{curl_https}{hosts}
 
   eval \"$({binary} env{data_flag})\" && aws apigateway get-resources --rest-api-id {api}
 

@@ -126,8 +126,9 @@ impl Target<'_> {
             return Err(told("LimitExceededException", message));
         } else {
             self.describe(&given.identity_pool_id).await?;
-            self.control.warn("An emulator's tokens can be forged, so anybody who reaches the cluster's endpoint \
-                 can get the roles of its user pools.".to_owned());
+            let warning = "An emulator's tokens can be forged, so anybody who reaches the \
+                cluster's endpoint can get the roles of its user pools.";
+            self.control.warn(warning.to_owned());
             Edit::new().put(&key, &given)
         };
         self.control.settle(catalog.commit(edit).await?).await;

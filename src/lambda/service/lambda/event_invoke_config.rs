@@ -228,7 +228,8 @@ impl Target<'_> {
                 );
                 return;
             }
-            self.control.warn(format!( "{function} allows {service}, a service that cannot reach the cluster, so no events \
+            self.control.warn(format!(
+                "{function} allows {service}, a service that cannot reach the cluster, so no events \
                  will arrive; declare the source in a stack, or send the events to an SQS queue \
                  with an event source mapping (see docs/events.md#sources-without-a-bridge)"
             ));

@@ -56,8 +56,11 @@ impl Target<'_> {
             return Ok(());
         }
         let own = &self.control.settings.region;
-        self.control.warn(format!("SourceArn names the API in {region}, but this cluster creates everything in {own}. The \
-             permission applies anyway. For resources in {region}, start every node with --follow-regions."));
+        self.control.warn(format!(
+            "SourceArn names the API in {region}, but this cluster creates everything in {own}. \
+             The permission applies anyway. For resources in {region}, start every node with \
+             --follow-regions."
+        ));
         statement.actual_source = statement
             .source_arn
             .as_ref()

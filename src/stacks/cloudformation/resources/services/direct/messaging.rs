@@ -219,7 +219,7 @@ async fn subscribe_bridged(it: &Subject<'_>) -> Result<(), Error> {
     // Subscribing again returns the existing subscription.
     let response = match it.call("Subscribe", input).change(it).await {
         Err(error) if error.parts().0 == 404 && is_foreign_to_emulator(it).await => {
-            it.warn("The emulator does not have this topic of another account, so no messages will arrive.");
+            it.warn("The emulator lacks this other account's topic, so no messages will arrive.");
             let arn = format!("{}:{}", it.text("TopicArn"), it.token("subscription"));
             it.set(ABSENT, true);
             it.set("Arn", arn.as_str());
