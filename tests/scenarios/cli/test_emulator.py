@@ -11,7 +11,7 @@ import time
 import boto3
 import pytest
 
-from conftest import BINARY, TOOLS, eventually, fetch, free_port, nodes
+from conftest import BINARY, TOOLS, eventually, free_port, nodes
 from manual import ROOT, block, clean_environment, free_ports, quickstart
 
 CLUSTER, EMULATOR = "http://127.0.0.1:1", "http://127.0.0.1:2"
@@ -65,8 +65,12 @@ def test_four_commands_give_an_api_a_function_and_a_table(tmp_path, moto):
         sam |= home | {"PATH": f"{TOOLS}/sam/bin:{os.environ['PATH']}"}
         done = turnpike(tmp_path, *deploy.split()[1:], **sam)
         assert done.returncode == 0, done.stdout + done.stderr
-        url = re.search(r"http://\S+/visits", done.stdout).group()
-        assert [fetch(url).json() for _ in range(2)] == [{"visits": 1}, {"visits": 2}]
+        url = re.search(r"https://\S+/visits", done.stdout).group()
+        curl = ["env", "--", "curl", "--noproxy", "*", url]
+        assert [json.loads(turnpike(tmp_path, *curl).stdout) for _ in range(2)] == [
+            {"visits": 1},
+            {"visits": 2},
+        ]
     tables = boto3.Session("test", "test", region_name="us-east-1").client(
         "dynamodb", endpoint_url=moto
     )

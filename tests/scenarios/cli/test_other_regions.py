@@ -27,7 +27,7 @@ def handler(event, context):
 def client(tmp_path_factory, moto):
     """Creates clients of a quickstart in the region `OWN`."""
     directory = tmp_path_factory.mktemp("regions")
-    flags = ["--functions", "on", "--aws-endpoint", moto, "--region", OWN]
+    flags = ["--functions", "on", "--aws-endpoint", moto, "--region", OWN, "--urls", "path"]
     with quickstart(directory, free_ports(), arguments=flags):
         left = json.loads((directory / ".turnpike/quickstart.json").read_text())
         assert left["region"] == OWN

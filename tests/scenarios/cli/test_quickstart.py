@@ -112,7 +112,7 @@ def import_domain(directory, api):
 
 def test_no_output_names_an_amazon_host(tmp_path, backend):
     ports = free_ports()
-    with quickstart(tmp_path, ports) as printed:
+    with quickstart(tmp_path, ports, arguments=["--urls", "path"]) as printed:
         api = re.search(r"sample API \((\w+)\)", printed).group(1)
         rest, v2 = client(tmp_path, "apigateway"), client(tmp_path, "apigatewayv2")
         place = {"restApiId": api, "stageName": "dev"}

@@ -103,7 +103,12 @@ def test_refusals_of_s3(s3: Turns, bucket: str) -> None:
         ("upload_part_copy", part, "NoSuchUpload", 404),
         ("delete_object", {"Key": "k", "IfMatchSize": 1}, "NotImplemented", 501),
         ("delete_objects", {"Delete": sized}, "NotImplemented", 501),
-        ("create_bucket", {}, "BucketAlreadyOwnedByYou", 409),
+        (
+            "create_bucket",
+            {"CreateBucketConfiguration": {"Tags": []}},
+            "BucketAlreadyOwnedByYou",
+            409,
+        ),
         ("create_bucket", {"Bucket": "Upper"}, "InvalidBucketName", 400),
         ("create_bucket", {"Bucket": "docs"}, "BucketAlreadyExists", 409),
         ("delete_bucket", {}, "BucketNotEmpty", 409),

@@ -11,6 +11,7 @@ import time
 import pytest
 
 from conftest import BINARY, eventually, nodes
+from distant_queue import distant_queue
 from event_sources import Sources, consumer, environment, json_server
 from releases import RECENT
 
@@ -127,6 +128,30 @@ def test_trimmed_data_restarts_at_the_oldest_record(scripted):
     scripted[1].load({"s": ("", "ab")}, [None, "TrimmedDataAccessException"])
     assert deliver(scripted, TABLE.format("trimmed"), 3) == [["a"], ["a"], ["b"]]
     assert "skipped stream records" in scripted[0].tail()
+
+
+def test_a_shard_that_one_listing_omits_is_not_delivered_again(scripted, monkeypatch):
+    _, streams, received = scripted
+    streams.load({"p": ("", "o"), "c": ("p", ["n"])})
+    source, listings = TABLE.format("omitted"), []
+
+    def listing(_):
+        listings.append(1)
+        if len(listings) == 5:
+            streams.shards["c"][1].append("z")
+        shards = [{"ShardId": "p"}, {"ShardId": "c", "ParentShardId": "p"}]
+        return shards[len(listings) == 3 :], None
+
+    monkeypatch.setattr(streams, "listing", listing)
+    with mapped(scripted, source):
+        assert list(map(data, received.records(source, 3))) == ["o", "n", "z"]
+
+
+def test_a_backlog_is_received_in_parallel_within_the_concurrency(tmp_path):
+    with distant_queue(tmp_path, messages=300, delay=0.1, concurrency=4) as queue:
+        eventually(lambda: len(queue.deleted) == 300, within=90)
+        assert max(queue.concurrent) == 4
+        eventually(lambda: queue.concurrent[-3:] == [1] * 3, what="one receiver for the idle queue")
 
 
 def test_old_records_are_discarded(scripted):

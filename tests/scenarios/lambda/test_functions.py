@@ -214,15 +214,6 @@ def bomb(size, names=("a",)):
     return buffer.getvalue()
 
 
-def link(name, target):
-    buffer = io.BytesIO()
-    with zipfile.ZipFile(buffer, "w") as archive:
-        entry = zipfile.ZipInfo(name)
-        entry.create_system, entry.external_attr = 3, (stat.S_IFLNK | 0o777) << 16
-        archive.writestr(entry, target)
-    return buffer.getvalue()
-
-
 def test_packages_that_mean_harm_are_refused_and_leave_nothing(client, node):
     create = lambda code: client.create_function(
         FunctionName="harm", Runtime=PYTHON, Handler="a.b", Role=ROLE, Code={"ZipFile": code}
@@ -231,8 +222,7 @@ def test_packages_that_mean_harm_are_refused_and_leave_nothing(client, node):
         package({"../../escaped.py": "x"}),
         package({"/tmp/escaped.py": "x"}),
         package({"a/../../escaped.py": "x"}),
-        link("passwd", "/etc/passwd"),
-        link("a/up", "../../up"),
+        package({"a": ("/tmp", stat.S_IFLNK), "a/escaped.py": "x"}),
         package({"a": "x", "a/b": "x"}),
         package({"a/b/c": "x", "./a/b": "x"}),
         package({"x" * 256: "x"}),

@@ -90,8 +90,27 @@ def test_the_command_in_the_error_installs_boto3(cluster, client, tmp_path):
     (tmp_path / "boto3-1.0-py3-none-any.whl").write_bytes(package(wheel))
     offline = {"PIP_NO_INDEX": "1", "PIP_FIND_LINKS": str(tmp_path)}
     done = cluster[1].command(*command[1:], "--language", "python", "--output", "json", **offline)
-    assert [it["name"] for it in json.loads(done.stdout)["installed"]] == ["boto3"], done.stderr
+    assert json.loads(done.stdout)["installed"][0]["name"] == "boto3", done.stderr
     assert call(client, "boto").json() == "1.0"
+
+
+def test_each_interpreter_gets_its_own_sdk(cluster, client, tmp_path):
+    # Each stand-in for pip installs a boto3 that names its interpreter.
+    installer = """#!/bin/sh
+[ "$1" = -m ] || exec /bin/echo Python {0}.0
+while [ "$1" != --target ]; do shift; done
+/bin/mkdir -p "$2/boto3" && echo "__version__ = '{0}'" >"$2/boto3/__init__.py"
+"""
+    for name, version in [("python3.9", "3.9"), ("python3", "3.11")]:
+        (tmp_path / name).write_text(installer.format(version))
+        (tmp_path / name).chmod(0o755)
+    done = cluster[0].command(
+        "functions", "install-sdks", "--data", cluster[0].data, PATH=str(tmp_path)
+    )
+    assert "installed boto3 for Python 3.9" in done.stdout, done.stderr
+    for runtime, expected in [("python3.9", "3.9"), ("python3.13", "3.11")]:
+        make(client, name := runtime.replace(".", "-"), BOTO, runtime)
+        assert call(client, name).json() == expected
 
 
 @pytest.mark.parametrize(

@@ -151,18 +151,13 @@ ABSENT = [
     ("RHW", "broken", ["integration.status"]),
 ]
 # Variables that never have a value, by the feature that Turnpike lacks.
-UNAVAILABLE = {
-    "Amazon Cognito identity pools": [
-        "identity.cognitoAuthenticationProvider",
-        "identity.cognitoAuthenticationType",
-        "identity.cognitoIdentityId",
-        "identity.cognitoIdentityPoolId",
-    ],
-    "AWS Organizations": ["identity.principalOrgId"],
-}
+UNAVAILABLE = {"AWS Organizations": ["identity.principalOrgId"]}
 # These stages have no web ACL. test_web_acl_requests.py has the values.
 NEVER = ["waf.error", "waf.latency", "waf.status", "wafResponseCode", "webaclArn"]
 NEVER += [name for group in UNAVAILABLE.values() for name in group]
+# No caller is from an identity pool. test_identity_pools.py has the values.
+NEVER += ["identity.cognitoAuthenticationProvider", "identity.cognitoAuthenticationType"]
+NEVER += ["identity.cognitoIdentityId", "identity.cognitoIdentityPoolId"]
 AUTHORIZED = ("allowed", "denied", "failed", "unknown")
 REQUIRED = {"type": "object", "required": ["name"]}
 OVERRIDES = "".join(

@@ -40,7 +40,7 @@ def test_the_quickstart_and_what_it_says_to_try(tmp_path, ports):
         script = STOP_SERVICES + block("readme_service") + CALL_IT.format(block("readme_import"))
         said = run(replaced(script + block("openapi"), ports), tmp_path)
         assert said.count('["Middlemarch"]') == 2
-        assert "1000 requests per day" in said and "deployed to stage dev: http://" in said
+        assert "1000 requests per day" in said and "deployed to stage dev: https://" in said
         # For other shells, and for Terraform.
         program = pathlib.Path(BINARY).resolve()
         assert "set -gx AWS_ACCESS_KEY_ID" in run(f"{program} env --shell fish", tmp_path)
@@ -75,7 +75,7 @@ def test_getting_started_from_top_to_bottom(tmp_path, ports):
     # Each response that a comment on the page announces, in that order.
     expected = re.findall(r"  # ([\[{].*)", script)
     assert len(expected) == 6 and re.search(".*".join(map(re.escape, expected)), said, re.S), said
-    assert "amazonaws.com" not in said
+    assert not re.search(r"amazonaws\.com(?!\.localhost)", said)
 
 
 def test_the_index_lists_every_page():

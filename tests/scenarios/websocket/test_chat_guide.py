@@ -17,7 +17,7 @@ def url(tmp_path_factory, moto):
     # `turnpike functions install-sdks` would download what the scenarios have already.
     (functions / "sdks").mkdir(parents=True)
     (functions / "sdks/python").symlink_to(sysconfig.get_path("purelib"))
-    arguments = ["--functions", str(functions), "--aws-endpoint", moto]
+    arguments = ["--functions", str(functions), "--aws-endpoint", moto, "--urls", "path"]
     with quickstart(tmp_path, ports, arguments=arguments):
         url = run(replaced(block("chat_deploy"), ports), tmp_path, timeout=300).split()[-1]
         assert url.startswith("ws://127.0.0.1:")
