@@ -160,7 +160,7 @@ def help_of(*command):
 
 
 def flags_of(*command):
-    return set(re.findall(r"^ +(?:-\w, )?--([a-z-]+)", help_of(*command), re.M))
+    return set(re.findall(r"^ +(?:-\w, )?--([a-z0-9-]+)", help_of(*command), re.M))
 
 
 def test_the_chart_has_no_faults_that_helm_knows():
