@@ -30,6 +30,8 @@ const ANSWER_TIMEOUT: Duration = Duration::from_millis(250);
 const TAKEOVER_DELAY: Duration = Duration::from_millis(60);
 /// Timeout for the successor to replicate the whole log, and again for its election.
 const HAND_OVER_TIMEOUT: Duration = Duration::from_millis(1000);
+/// Timeout for the write in progress, which never ends without a majority.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Interval between checks of the successor's progress.
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
@@ -46,7 +48,11 @@ pub(crate) async fn hand_over_to_one_of(inner: &Arc<Inner>, voters: &BTreeSet<No
     }
     inner.handing_over.store(true, Ordering::Release);
     // Wait for the write in progress: a successor must have the whole log.
-    drop(inner.writing.lock().await);
+    if tokio::time::timeout(WRITE_TIMEOUT + inner.allowance(), inner.writing.lock()).await.is_err()
+    {
+        inner.handing_over.store(false, Ordering::Release);
+        return;
+    }
     let term = inner.term();
     if let Some(successor) = successor(inner, voters).await {
         let request = LetGo { term, leader: inner.id(), successor, gone: false };

@@ -221,3 +221,15 @@ def test_a_rolling_restart_behind_nginx_fails_no_request_and_no_change(tmp_path,
             callers.wait_for(100)
         assert (callers.failures(), changes.errors) == ({}, [])
         assert changes.count > 10 and callers.counted().total() == len(target.requests)
+
+
+def test_a_leader_stops_although_its_last_change_cannot_be_committed(tmp_path):
+    with nodes(tmp_path, 2) as (leader, follower):
+        client = leader.client()
+        client.create_api_key(name="first")
+        follower.process.send_signal(signal.SIGSTOP)
+        with pytest.raises(client.exceptions.ClientError):
+            client.create_api_key(name="second")
+        follower.kill()
+        leader.process.terminate()
+        assert leader.process.wait(60) == 0
