@@ -146,7 +146,7 @@ fn plan(directory: &Path, more: &[String]) -> [Sdk; 3] {
     })
 }
 
-/// An SDK for each working interpreter whose version is not that of `python3`.
+/// An SDK for each working interpreter with a different version than `python3`.
 fn other_pythons(directory: &Path) -> Vec<Sdk> {
     let run = |program: &str, arguments: &[&str]| {
         let result = Command::new(program).args(arguments).stdin(Stdio::null()).output().ok()?;

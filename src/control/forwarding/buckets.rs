@@ -13,7 +13,7 @@ use turnpike_events::triggers::{QUEUE_PREFIX, Target, Trigger, is_bridge};
 use turnpike_lambda::bridges::part;
 use turnpike_model::arn;
 
-/// The element of a destination, and that of its ARN.
+/// The element names for a destination and for its ARN.
 const FUNCTION: [&str; 2] = ["CloudFunctionConfiguration", "CloudFunction"];
 const QUEUE: [&str; 2] = ["QueueConfiguration", "Queue"];
 /// Maximum number of a bucket's notifications: AWS's limit.

@@ -19,7 +19,7 @@ pub(crate) fn is_of_signature(name: &str) -> bool {
         || ["awsaccesskeyid", "cache-control", "expires", "signature"].contains(&name)
 }
 
-/// Whether `signature` is that of `text`.
+/// Whether `signature` is valid for `text`.
 pub(crate) fn verifies(secret: &str, text: &str, signature: &str) -> bool {
     let key = hmac::Key::new(hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, secret.as_bytes());
     BASE64_STANDARD

@@ -1,5 +1,5 @@
 //! SNS subscriptions of the cluster's functions. The emulator gets the queue of a bridge instead, and
-//! responses show the function. The ID of a trigger's target is that of its subscription.
+//! responses show the function. A trigger's target has its subscription's ID.
 
 use serde_json::Value;
 

@@ -49,7 +49,7 @@ impl SigningKey {
         Self { scope, key }
     }
 
-    /// Whether `signature` is that of the policy in a form that uploads to S3. `scope` is its
+    /// Whether `signature` is valid for the policy in a form that uploads to S3. `scope` is its
     /// credential without the access key.
     pub fn verifies_form(secret: &str, scope: &str, policy: &str, signature: &str) -> bool {
         let key = Self::of_scope(secret, scope.to_owned()).key;

@@ -122,7 +122,7 @@ impl Target<'_> {
             Edit::new().discard(&key)
         } else if catalog.read(|it| !it.exists(&key) && it.has_at_least(&all, MAX_POOLS)) {
             let message =
-                format!("At most {MAX_POOLS} pools can have roles. Remove those of others.");
+                format!("At most {MAX_POOLS} pools can have roles. Clear another pool's roles.");
             return Err(told("LimitExceededException", message));
         } else {
             self.describe(&given.identity_pool_id).await?;

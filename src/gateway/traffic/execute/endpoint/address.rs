@@ -62,7 +62,7 @@ pub(crate) fn of_path(path: &str) -> Option<Address<'_>> {
     Some(Address { api: Cow::Borrowed(api), stage, path, form: Form::Other })
 }
 
-/// The API's ID in a host like `abc.execute-api.example.com`, or in that of a function URL.
+/// The API's ID in a host like `abc.execute-api.example.com`, or in a function URL's host.
 fn api_of_host(host: &str) -> Option<Cow<'_, str>> {
     let mut labels = host.as_bytes().split(|byte| *byte == b'.');
     let api = &host[..labels.next()?.len()];
