@@ -4,6 +4,7 @@ mod action;
 mod addresses;
 mod aggregation;
 mod check;
+mod compiler;
 mod definition;
 mod effort;
 mod field;

@@ -6,9 +6,10 @@ use serde_json::Value;
 use turnpike_model::waf::{Kind, Referenced, Resource};
 
 use crate::action::Action;
+use crate::compiler::Compiler;
 use crate::definition::{Invalid, Problem, by_priority, choice, invalid, items, text};
 use crate::labels::Labels;
-use crate::statement::{Compiler, Statement};
+use crate::statement::Statement;
 
 /// The name of the rule that applies the default action, as in AWS's metrics.
 const DEFAULT_RULE: &str = "Default_Action";

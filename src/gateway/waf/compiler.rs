@@ -1,0 +1,213 @@
+//! Compiles the statement of a rule.
+
+use std::collections::hash_map::Entry;
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde_json::Value;
+use turnpike_model::waf::{Kind, Referenced, Resource};
+
+use crate::addresses::{Forwarded, IpSet, Position};
+use crate::aggregation::Aggregation;
+use crate::definition::{Invalid, Problem, choice, invalid, items, number, text, unsupported};
+use crate::field::Field;
+use crate::labels::Labels;
+use crate::pattern::Pattern;
+use crate::rates::RateRule;
+use crate::statement::{Rate, Statement, Text};
+use crate::text_test::TextTest;
+use crate::transform::Transformations;
+
+/// Maximum nesting of statements.
+const MAX_DEPTH: usize = 20;
+/// The windows of rate-based rules, in seconds.
+const WINDOWS: [u64; 4] = [60, 120, 300, 600];
+const DEFAULT_WINDOW: u64 = 300;
+/// The effort of one transformation for one byte.
+const EFFORT_PER_STEP: usize = 8;
+
+/// Compiles the statements of one web ACL, and adds up their capacity.
+pub(crate) struct Compiler<'c> {
+    referenced: &'c Referenced,
+    pub(crate) labels: Labels,
+    /// The capacity so far, in AWS's web ACL capacity units.
+    capacity: u64,
+    ip_sets: HashMap<&'c str, Arc<IpSet>>,
+    pattern_sets: HashMap<&'c str, Vec<Pattern>>,
+    /// Whether patterns are compiled. If not, none matches.
+    has_patterns: bool,
+    /// AWS charges once for the same transformations of the same field.
+    charged: HashSet<String>,
+}
+
+impl<'c> Compiler<'c> {
+    /// Maximum capacity of a web ACL or a rule group, as at AWS.
+    const MAX_CAPACITY: u64 = 5_000;
+
+    pub(crate) fn new(referenced: &'c Referenced, has_patterns: bool) -> Self {
+        let (ip_sets, pattern_sets, charged) = Default::default();
+        Self {
+            referenced,
+            labels: Labels::default(),
+            capacity: 0,
+            ip_sets,
+            pattern_sets,
+            has_patterns,
+            charged,
+        }
+    }
+
+    pub(crate) fn capacity(&self) -> u64 {
+        self.capacity
+    }
+
+    /// Adds to the capacity. Its limit also bounds the work of compiling and of evaluating.
+    pub(crate) fn charge(&mut self, units: u64) -> Result<(), Invalid> {
+        self.capacity = self.capacity.saturating_add(units);
+        match self.capacity > Self::MAX_CAPACITY {
+            true => Err(Invalid::Limit(format!(
+                "the rules need more than {} capacity units; remove or simplify rules",
+                Self::MAX_CAPACITY
+            ))),
+            false => Ok(()),
+        }
+    }
+
+    /// The resource that a statement references.
+    pub(crate) fn resource(&self, statement: &Value, kind: Kind) -> Result<&'c Resource, Invalid> {
+        let arn = text(statement, "ARN")?;
+        match self.referenced.get(arn) {
+            Some(resource) if resource.kind == kind => Ok(resource),
+            Some(_) => invalid(format!("{arn} has the wrong type; expected the ARN of a {kind}")),
+            None => Err(Invalid::Missing(arn.to_owned())),
+        }
+    }
+
+    /// Compiles a rule's statement. `identity` names the rule in the whole cluster.
+    pub(crate) fn rule(&mut self, statement: &Value, identity: &str) -> Result<Statement, Problem> {
+        match choice(statement, "a statement")? {
+            ("RateBasedStatement", rate) => Ok(Statement::Rate(self.rate(rate, identity)?.into())),
+            _ => self.statement(statement, 0),
+        }
+    }
+
+    fn rate(&mut self, statement: &Value, identity: &str) -> Result<Rate, Problem> {
+        let window = match &statement["EvaluationWindowSec"] {
+            Value::Null => DEFAULT_WINDOW,
+            window => window.as_u64().unwrap_or(0),
+        };
+        if !WINDOWS.contains(&window) {
+            return invalid(format!("EvaluationWindowSec must be one of {WINDOWS:?}"));
+        }
+        self.charge(2 + 30 * items(&statement["CustomKeys"]).len() as u64)?;
+        let aggregation = Aggregation::new(statement, &self.labels)?;
+        let scope = match &statement["ScopeDownStatement"] {
+            Value::Null => Statement::Always,
+            scope => self.statement(scope, 1)?,
+        };
+        // The statement is a part of the identity, so that changing it resets the counts.
+        let mut canonical = statement.clone();
+        canonical.sort_all_objects();
+        let (identity, limit) = (format!("{identity} {canonical}"), number(statement, "Limit")?);
+        let rule = RateRule::new(&identity, limit, Duration::from_secs(window));
+        Ok(Rate { rule, aggregation, scope })
+    }
+
+    fn statement(&mut self, statement: &Value, depth: usize) -> Result<Statement, Problem> {
+        if depth > MAX_DEPTH {
+            let limit = format!("statements may be nested at most {MAX_DEPTH} levels deep");
+            return Err(Invalid::Limit(limit).into());
+        }
+        let (kind, body) = choice(statement, "a statement")?;
+        let mut nested = |statement: &Value| self.statement(statement, depth + 1);
+        let mut all = || match items(&body["Statements"]) {
+            [] => invalid(format!("{kind} has no statements; add at least one")),
+            all => all.iter().map(&mut nested).collect::<Result<Vec<_>, Problem>>(),
+        };
+        match kind {
+            "AndStatement" => Ok(Statement::And(all()?)),
+            "OrStatement" => Ok(Statement::Or(all()?)),
+            "NotStatement" => Ok(Statement::Not(Box::new(nested(&body["Statement"])?))),
+            "ByteMatchStatement" => match TextTest::bytes(body)? {
+                test @ (TextTest::Contains(_) | TextTest::ContainsWord(_)) => {
+                    self.text(body, test, 10)
+                }
+                test => self.text(body, test, 2),
+            },
+            "SizeConstraintStatement" => self.text(body, TextTest::size(body)?, 1),
+            "RegexMatchStatement" => {
+                let pattern = self.has_patterns.then(|| Pattern::new(body)).transpose()?;
+                self.text(body, TextTest::Patterns(pattern.into_iter().collect()), 3)
+            }
+            "RegexPatternSetReferenceStatement" => {
+                let set = self.resource(body, Kind::RegexPatternSet)?;
+                let patterns = match self.has_patterns {
+                    true => cached(&mut self.pattern_sets, set, Pattern::set)?,
+                    false => Vec::new(),
+                };
+                self.text(body, TextTest::Patterns(patterns), 25)
+            }
+            "IPSetReferenceStatement" => Ok(self.addresses(body)?),
+            "LabelMatchStatement" => {
+                self.charge(1)?;
+                Ok(Statement::Label(self.labels.rules(body)?))
+            }
+            "ManagedRuleGroupStatement" if depth == 0 => {
+                unsupported(format!("{kind} {}", text(body, "Name")?))
+            }
+            "RateBasedStatement" | "RuleGroupReferenceStatement" | "ManagedRuleGroupStatement" => {
+                invalid(format!("{kind} cannot be nested; make it a rule of the web ACL"))
+            }
+            other => unsupported(other),
+        }
+    }
+
+    fn text(&mut self, statement: &Value, test: TextTest, cost: u64) -> Result<Statement, Problem> {
+        let field = Field::new(&statement["FieldToMatch"])?;
+        let steps = Transformations::new(statement)?;
+        self.charge(match field {
+            Field::AllArguments => cost + 10,
+            Field::Json(_) => cost * 2,
+            _ => cost,
+        })?;
+        let key = format!("{}{}", statement["FieldToMatch"], statement["TextTransformations"]);
+        if self.charged.insert(key) {
+            self.charge(10 * steps.count())?;
+        }
+        let weight = test.weight() + EFFORT_PER_STEP * steps.count() as usize;
+        let lowercase = test.in_lowercase().filter(|_| matches!(field, Field::Path));
+        let given = Statement::Text(Text { field, steps, test, weight });
+        let Some(test) = lowercase else { return Ok(given) };
+        let steps = Transformations::new(statement)?.then_lowercase();
+        let lowercase = Statement::Text(Text {
+            field: Field::Path,
+            steps,
+            test,
+            weight: weight + EFFORT_PER_STEP,
+        });
+        Ok(Statement::MixedCase(Box::new([given, lowercase])))
+    }
+
+    fn addresses(&mut self, statement: &Value) -> Result<Statement, Invalid> {
+        let set = self.resource(statement, Kind::IpSet)?;
+        let set = cached(&mut self.ip_sets, set, |set| IpSet::new(set).map(Arc::new))?;
+        let config = Some(&statement["IPSetForwardedIPConfig"]).filter(|it| !it.is_null());
+        let header = config.map(Forwarded::new).transpose()?;
+        let reads_all = header.as_ref().is_some_and(|it| it.position == Position::Any);
+        self.charge(if reads_all { 5 } else { 1 })?;
+        Ok(Statement::Addresses(set, header))
+    }
+}
+
+/// Compiles a set once, however many statements reference it.
+fn cached<'c, T: Clone>(
+    cache: &mut HashMap<&'c str, T>,
+    set: &'c Resource,
+    compile: impl FnOnce(&Resource) -> Result<T, Invalid>,
+) -> Result<T, Invalid> {
+    Ok(match cache.entry(&set.arn) {
+        Entry::Occupied(known) => known.get().clone(),
+        Entry::Vacant(free) => free.insert(compile(set)?).clone(),
+    })
+}
