@@ -12,6 +12,7 @@ mod completions;
 mod config;
 mod connections;
 mod convert;
+mod counted;
 mod deployments;
 mod docs;
 mod doctor;
@@ -89,6 +90,7 @@ enum Sub {
     Logs(logs::Arguments),
     Explain(explain::Arguments),
     Failures(failures::Arguments),
+    Counted(counted::Arguments),
     Canary(canary::Arguments),
     Deployments(deployments::History),
     Rollback(deployments::Rollback),
@@ -170,6 +172,7 @@ fn carry_out(
         Sub::Convert(arguments) => block_on(convert::run(&arguments)),
         Sub::Docs(arguments) => block_on(docs::run(&arguments)),
         Sub::Logs(arguments) => block_on(logs::run(&arguments)),
+        Sub::Counted(arguments) => block_on(counted::run(&arguments)),
         Sub::Failures(arguments) => block_on(failures::run(&arguments)),
         Sub::Explain(arguments) => block_on(explain::run(&arguments)),
         Sub::Canary(arguments) => block_on(canary::run(arguments)),

@@ -121,6 +121,8 @@ pub struct Options {
     pub shed_delay: Duration,
     /// Whether web ACL rules that cannot be enforced are stored instead of rejected.
     pub stores_unenforced_rules: bool,
+    /// The file in which geo matches look up addresses.
+    pub geo_database: Option<PathBuf>,
     /// Whether harmless inputs that AWS rejects are rejected too.
     pub aws_rejections: bool,
     /// The memory budget for the callers of APIs and portals, in bytes. By default, it follows the
@@ -148,6 +150,7 @@ impl Default for Options {
         Self {
             shed_delay: Duration::from_millis(Shedder::DELAY_MS),
             stores_unenforced_rules: false,
+            geo_database: None,
             aws_rejections: false,
             callers_memory: None,
             bootstrap_wait: Duration::ZERO,

@@ -25,7 +25,7 @@ use turnpike_traffic::websocket::{
     ConnectionLimiter, ConnectionRouter, DisconnectCoordinator, FailureDetector, Management,
     OrphanedConnections, Registry, Resumable,
 };
-use turnpike_waf::Activity;
+use turnpike_waf::{Activity, Geo};
 
 use super::figures::Figures;
 use super::listeners::Sockets;
@@ -59,8 +59,8 @@ pub(super) struct DataPlane {
 impl DataPlane {
     /// Returns when all stages are served that there are.
     pub(super) async fn start(
-        config: &Config,
-        options: &Options,
+        (config, options): (&Config, &Options),
+        geo: Arc<Geo>,
         sockets: &Sockets,
         catalog: &Catalog,
         clock: &Clock,
@@ -92,7 +92,7 @@ impl DataPlane {
             Box::new(iam.clone()),
             Box::new(telemetry.sampler.clone()),
         ];
-        let (throttles, waf) = (Throttles::start(catalog), Activity::default());
+        let (throttles, waf) = (Throttles::start(catalog), Activity { geo, ..Activity::default() });
         exchange_rule_counts(&waf.rates, cluster, clock);
         let web_acls = WebAcls::new(waf.clone());
         let limits = (throttles.clone(), web_acls.clone());

@@ -25,6 +25,7 @@ pub mod feeds;
 mod figures;
 mod files;
 mod functions;
+pub mod geo_file;
 mod handlers;
 mod health;
 mod listeners;
@@ -154,6 +155,9 @@ pub enum Error {
     /// The functions.
     #[error(transparent)]
     Functions(#[from] turnpike_functions::StartError),
+    /// The file of geo matches.
+    #[error("can't load --geo-database {0}")]
+    GeoDatabase(String),
     /// The listeners' certificates.
     #[error("can't load the TLS certificates")]
     Certificates(#[from] tls::certificates::Error),
@@ -180,10 +184,12 @@ impl Node {
     async fn assemble(config: Config, options: Options) -> Result<Self, Error> {
         let (recorder, ports) = (Recorder::install()?, listeners::bind(&config, &options)?);
         let (clock, admin) = (Clock::system(), ports.admin_address()?);
+        let geo = geo_file::load(options.geo_database.as_deref()).map_err(Error::GeoDatabase)?;
         let (cluster, catalog, reporter, _reports) = join(&config, &options).await?;
         let (encryption, root, iam) = secrets(&config, &cluster, &catalog, &clock).await?;
         let plane =
-            DataPlane::start(&config, &options, &ports, &catalog, &clock, &iam, &recorder).await?;
+            DataPlane::start((&config, &options), geo, &ports, &catalog, &clock, &iam, &recorder)
+                .await?;
         let (settings, owner) = (settings(&config, &options, &root, &ports)?, owner(&config));
         let reach = reach((&config, &settings), &catalog, &clock, &plane, &iam, &ports)?;
         let control = control(catalog, &clock, iam, &reach, &plane, settings);

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use crate::id::{ApiId, StageName};
+use crate::json::children;
 use crate::rest::{Strings, spelled};
 
 spelled! {
@@ -41,6 +42,21 @@ pub struct Resource {
     /// The other members, such as `Rules` or `Addresses`, in WAFv2's wire format. Tools compare
     /// them with what they sent, including statements that Turnpike does not evaluate.
     pub definition: Map<String, Value>,
+    /// `None` if it was last saved while the cluster had a node of 0.3.0. Its patterns then have the
+    /// syntax of the crate `regex`, and the rules that this release skipped only count.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub edition: Option<Edition>,
+}
+
+/// What the cluster could evaluate when a definition was saved. It fixes the definition's meaning,
+/// so that neither a new release nor a new flag changes which requests are blocked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Edition {
+    /// The version of the attack signatures, unless a rule names one.
+    pub signatures: usize,
+    /// Whether the nodes had a geo database.
+    pub has_geo: bool,
 }
 
 /// The resources that a web ACL or rule group references, directly or indirectly, by ARN.
@@ -65,22 +81,36 @@ pub fn parse_arn(arn: &str) -> Option<(Kind, &str)> {
     Some((Kind::parse(kind)?, rest.split_once('/')?.1))
 }
 
+/// Writes the names of single headers and query arguments in lowercase, as AWS returns them. The
+/// JSON parser's depth limit bounds the recursion.
+pub fn lowercase_field_names(value: &mut Value) {
+    for field in ["/FieldToMatch/SingleHeader/Name", "/FieldToMatch/SingleQueryArgument/Name"] {
+        if let Some(Value::String(name)) = value.pointer_mut(field) {
+            name.make_ascii_lowercase();
+        }
+    }
+    match value {
+        Value::Array(items) => items.iter_mut().for_each(lowercase_field_names),
+        Value::Object(members) => members.values_mut().for_each(lowercase_field_names),
+        _ => {}
+    }
+}
+
 impl Resource {
-    /// The ARNs that this resource's rules reference directly.
-    pub fn references(&self) -> BTreeSet<&str> {
-        let mut found = BTreeSet::new();
-        let mut pending: Vec<&Value> = self.definition.get("Rules").into_iter().collect();
+    /// The values of all members with this name in the rules or the patterns, at any depth.
+    pub fn find_all(&self, name: &str) -> Vec<&Value> {
+        let lists = ["Rules", "RegularExpressionList"].map(|it| self.definition.get(it));
+        let (mut found, mut pending) = (Vec::new(), Vec::from_iter(lists.into_iter().flatten()));
         while let Some(value) = pending.pop() {
-            match value {
-                Value::Array(items) => pending.extend(items),
-                Value::Object(members) => {
-                    found.extend(members.get("ARN").and_then(Value::as_str));
-                    pending.extend(members.values());
-                }
-                _ => {}
-            }
+            found.extend(value.get(name));
+            pending.extend(children(value));
         }
         found
+    }
+
+    /// The ARNs that this resource's rules reference directly.
+    pub fn references(&self) -> BTreeSet<&str> {
+        self.find_all("ARN").into_iter().filter_map(Value::as_str).collect()
     }
 
     /// Collects all referenced resources with `read`. Resources that do not exist are left out.

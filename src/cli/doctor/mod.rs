@@ -107,6 +107,7 @@ fn find(
     let unplaced = arguments.assume_start().map(|error| {
         Finding::error("settings", error.to_string(), "the other checks assume --bootstrap")
     });
+    findings.extend(arguments.geo_database.as_deref().map(web_acls::geo_file));
     let config = match serve::config(arguments, &secrets) {
         Ok(config) => config,
         Err(error) => {

@@ -219,6 +219,7 @@ impl Arguments {
         let mut options = Options::default();
         options.shed_delay = Duration::from_millis(self.shed_delay_ms);
         options.stores_unenforced_rules = self.web_acl_unsupported == "store";
+        options.geo_database.clone_from(&self.geo_database);
         options.aws_rejections = self.aws_rejections;
         options.s3_url.clone_from(&self.s3_url);
         options.callers_memory = self.callers_mib.map(|mib| mib << 20);

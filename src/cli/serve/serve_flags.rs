@@ -313,11 +313,16 @@ pub(crate) struct Arguments {
     pub(crate) user_pool: Vec<StandIn>,
     /// Reject or store web ACL rules that Turnpike cannot evaluate.
     ///
-    /// Examples are managed rule groups, geo match and CAPTCHA. With `store`, such rules are
+    /// Examples are IP reputation lists, bot control and CAPTCHA. With `store`, such rules are
     /// accepted but not enforced, and `turnpike doctor` lists them. Use the same value on all nodes.
     #[arg(long, help_heading = AUTHORIZATION, env = "TURNPIKE_WEB_ACL_UNSUPPORTED",
         value_name = "ACTION", default_value = "reject", value_parser = ["reject", "store"])]
     pub(crate) web_acl_unsupported: String,
+    /// Country or city database in MaxMind's format (.mmdb), for the geo matches of web ACLs.
+    ///
+    /// Every node needs a copy. The node loads the file again when it changes.
+    #[arg(long, help_heading = AUTHORIZATION, env = "TURNPIKE_GEO_DATABASE", value_name = "FILE")]
+    pub(crate) geo_database: Option<PathBuf>,
     /// Network whose callers can reach private APIs.
     ///
     /// VPCE and VPC are the VPC endpoint ID and the VPC ID that resource policies see for these

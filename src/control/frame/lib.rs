@@ -56,7 +56,7 @@ pub use public_url::{ApiAddress, PublicUrl, stage_path};
 pub use service::{
     Callers, Consistency, Context, Effect, Operation, Output, Parsed, Protocol, Route, Run, Service,
 };
-pub use warnings::{AWS_REJECTS, FOREIGN_PACKAGE, WAS_SAVED, Warnings};
+pub use warnings::{AWS_REJECTS, FOREIGN_PACKAGE, NO_EFFECT, WAS_SAVED, Warnings};
 
 /// The control plane of one node. Cheap to clone.
 #[derive(Clone)]

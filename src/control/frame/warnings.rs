@@ -15,6 +15,8 @@ pub const AWS_REJECTS: &str = "AWS rejects ";
 pub const WAS_SAVED: &str = "The change was saved, but ";
 /// The start of a warning about a package that the node cannot run.
 pub const FOREIGN_PACKAGE: &str = "The package's native code is built for ";
+/// The start of a warning about a web ACL's override that names no rule.
+pub const NO_EFFECT: &str = "An override has no effect: ";
 /// Maximum number of warnings of a call.
 const MAX_WARNINGS: usize = 10;
 /// Maximum number of inputs that a node logs as tolerated.

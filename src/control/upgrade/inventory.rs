@@ -30,6 +30,7 @@ impl Inventory {
                 self.deployment_bytes <= MAX_UNCONFIRMED
             }
             ["throttling"]
+            | ["acls", "resources", "webacl" | "rulegroup" | "regexpatternset", _]
             | ["restapis" | "apis" | "domainnames" | "functions", _]
             | ["restapis" | "apis", _, "stages", _]
             | ["domainnames", _, "mappings" | "routingrules", _]

@@ -34,6 +34,15 @@ const PATTERNS: Rule<'_> = notice(
     "A pattern such as a(?:\\d+)? no longer requires its optional part, so it accepts more strings.",
     "If the part is required, remove the question mark, and deploy the API.",
 );
+const WEB_ACLS: Rule<'_> = notice(
+    "web-acl-rules",
+    "The next update of this resource enforces its managed groups, and its SQL injection, XSS and geo \
+     rules. Until then, they only count. That update also gives its patterns PCRE's meaning.",
+    "Before you update it, review `turnpike counted` and `turnpike doctor`.",
+);
+/// The members to which [`WEB_ACLS`] applies.
+const WEB_ACL_MEMBERS: &str =
+    "ManagedRuleGroupStatement SqliMatchStatement XssMatchStatement GeoMatchStatement RegexString";
 const PARSE_JSON: Rule<'_> = notice(
     "template-steps",
     "The values that $util.parseJson creates count toward a template's limit of one million steps.",
@@ -84,6 +93,21 @@ const OPENTELEMETRY: Rule<'_> = notice(
 );
 const COLLECTOR: &str = "OTEL_EXPORTER_OTLP_ENDPOINT";
 
+fn check_web_acls(inventory: &Inventory, findings: &mut Findings) -> io::Result<()> {
+    for (kind, noun) in [
+        ("webacl", "web ACL"),
+        ("rulegroup", "rule group"),
+        ("regexpatternset", "regex pattern set"),
+    ] {
+        for resource in inventory.list(&keys::waf_resources(kind))? {
+            if WEB_ACL_MEMBERS.split(' ').any(|name| !resource.find_all(name).is_empty()) {
+                findings.add(WEB_ACLS, Subject::new(noun, &resource.name), []);
+            }
+        }
+    }
+    Ok(())
+}
+
 pub(crate) fn check(
     inventory: &Inventory,
     release: Release,
@@ -125,6 +149,7 @@ pub(crate) fn check(
         findings.add(DOWNGRADE, setting("release level"), []);
     }
     if release == Release::V0_3 {
+        check_web_acls(inventory, findings)?;
         findings.add(AWS_REJECTIONS, setting("--aws-rejections"), []);
         return Ok(());
     }

@@ -89,8 +89,9 @@ pub(crate) enum Position {
 }
 
 /// A header that lists addresses, such as `X-Forwarded-For`.
+#[derive(Clone)]
 pub(crate) struct Forwarded {
-    header: Name<'static>,
+    pub(crate) header: Name<'static>,
     pub(crate) position: Position,
     /// Whether a malformed address counts as a match.
     pub(crate) fallback: bool,
@@ -106,6 +107,12 @@ impl Forwarded {
         };
         let fallback = one_of(config, "FallbackBehavior", &[("MATCH", true), ("NO_MATCH", false)])?;
         Ok(Self { header: header_name(text(config, "HeaderName")?)?, position, fallback })
+    }
+
+    /// The first entry, if it is an address.
+    pub(crate) fn first(&self, request: &Request<'_>) -> Option<IpAddr> {
+        let line = request.headers.all(&self.header).next()?;
+        parse(line.as_bytes().split(|byte| *byte == b',').next()?)
     }
 
     /// Returns `true` if `test` accepts an entry at the position. A malformed entry is `None`.

@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::addresses::Forwarded;
 use crate::definition::{Problem, choice, invalid, items, text, unsupported};
 use crate::field::{Field, Workspace};
-use crate::labels::Labels;
+use crate::labels::Selection;
 use crate::rates::RateKey;
 use crate::request::Request;
 use crate::transform::Transformations;
@@ -32,13 +32,16 @@ pub(crate) enum Part {
     Forwarded(Forwarded),
     Field(Field, Transformations),
     Method,
-    /// The labels of a namespace, with the rules that add them.
-    Labels(Vec<(usize, String)>),
+    /// The labels of a namespace.
+    Labels(Selection),
 }
 
 impl Aggregation {
     /// Reads the keys of a `RateBasedStatement`.
-    pub(crate) fn new(statement: &Value, labels: &Labels) -> Result<Self, Problem> {
+    pub(crate) fn new(
+        statement: &Value,
+        labels: impl Fn(&str) -> Result<Selection, Problem>,
+    ) -> Result<Self, Problem> {
         let (kind, keys) = (text(statement, "AggregateKeyType")?, items(&statement["CustomKeys"]));
         if (kind == "CUSTOM_KEYS") == keys.is_empty() {
             return invalid("CustomKeys and the AggregateKeyType CUSTOM_KEYS require each other");
@@ -58,7 +61,7 @@ impl Aggregation {
                 "ForwardedIP" => return Ok(Part::Forwarded(forwarded()?)),
                 "HTTPMethod" => return Ok(Part::Method),
                 "LabelNamespace" => {
-                    return Ok(Part::Labels(labels.matching(text(settings, "Namespace")?)?));
+                    return Ok(Part::Labels(labels(text(settings, "Namespace")?)?));
                 }
                 "Header" => Field::header(settings)?,
                 "Cookie" => Field::cookie(settings)?,
@@ -151,8 +154,11 @@ impl Part {
                 field.any(&request, &Workspace::default(), |value| add(&steps.apply(value)))
             }
             Self::Method => add(request.method),
-            Self::Labels(labels) => {
-                labels.iter().any(|(rule, label)| matched.contains(rule) && add(label.as_bytes()))
+            Self::Labels(it) => {
+                it.labels
+                    .iter()
+                    .any(|(rule, label)| matched.contains(rule) && add(label.as_bytes()))
+                    || it.geo_labels(request).any(|label| add(label.as_bytes()))
             }
         };
         values.into_inner()

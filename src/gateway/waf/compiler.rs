@@ -6,16 +6,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::Value;
-use turnpike_model::waf::{Kind, Referenced, Resource};
+use turnpike_model::waf::{Edition, Kind, Referenced, Resource};
 
 use crate::addresses::{Forwarded, IpSet, Position};
 use crate::aggregation::Aggregation;
-use crate::definition::{Invalid, Problem, choice, invalid, items, number, text, unsupported};
+use crate::attacks::{Values, Version};
+use crate::definition::{
+    Invalid, Problem, choice, invalid, items, number, one_of, text, unsupported,
+};
 use crate::field::Field;
+use crate::geo::{Geo, Locator};
 use crate::labels::Labels;
 use crate::pattern::Pattern;
 use crate::rates::RateRule;
-use crate::statement::{Rate, Statement, Text};
+use crate::statement::{Injection, Rate, Statement, Text};
 use crate::text_test::TextTest;
 use crate::transform::Transformations;
 
@@ -30,6 +34,13 @@ const EFFORT_PER_STEP: usize = 8;
 /// Compiles the statements of one web ACL, and adds up their capacity.
 pub(crate) struct Compiler<'c> {
     referenced: &'c Referenced,
+    geo: &'c Arc<Geo>,
+    /// What the current rule may use.
+    pub(crate) edition: Option<Edition>,
+    /// Whether the current rule's patterns have PCRE's syntax.
+    pub(crate) is_pcre: bool,
+    /// The addresses that the current rule's geo matches look up.
+    pub(crate) locators: Vec<Locator>,
     pub(crate) labels: Labels,
     /// The capacity so far, in AWS's web ACL capacity units.
     capacity: u64,
@@ -45,10 +56,14 @@ impl<'c> Compiler<'c> {
     /// Maximum capacity of a web ACL or a rule group, as at AWS.
     const MAX_CAPACITY: u64 = 5_000;
 
-    pub(crate) fn new(referenced: &'c Referenced, has_patterns: bool) -> Self {
+    pub(crate) fn new(referenced: &'c Referenced, geo: &'c Arc<Geo>, has_patterns: bool) -> Self {
         let (ip_sets, pattern_sets, charged) = Default::default();
         Self {
             referenced,
+            geo,
+            edition: None,
+            is_pcre: false,
+            locators: Vec::new(),
             labels: Labels::default(),
             capacity: 0,
             ip_sets,
@@ -101,17 +116,23 @@ impl<'c> Compiler<'c> {
             return invalid(format!("EvaluationWindowSec must be one of {WINDOWS:?}"));
         }
         self.charge(2 + 30 * items(&statement["CustomKeys"]).len() as u64)?;
-        let aggregation = Aggregation::new(statement, &self.labels)?;
-        let scope = match &statement["ScopeDownStatement"] {
-            Value::Null => Statement::Always,
-            scope => self.statement(scope, 1)?,
-        };
+        let aggregation =
+            Aggregation::new(statement, |key| self.labels.matching(key, self.edition))?;
+        let scope = self.scope(statement)?;
         // The statement is a part of the identity, so that changing it resets the counts.
         let mut canonical = statement.clone();
         canonical.sort_all_objects();
         let (identity, limit) = (format!("{identity} {canonical}"), number(statement, "Limit")?);
         let rule = RateRule::new(&identity, limit, Duration::from_secs(window));
         Ok(Rate { rule, aggregation, scope })
+    }
+
+    /// Compiles an optional `ScopeDownStatement`.
+    pub(crate) fn scope(&mut self, statement: &Value) -> Result<Statement, Problem> {
+        match &statement["ScopeDownStatement"] {
+            Value::Null => Ok(Statement::Always),
+            scope => self.statement(scope, 1),
+        }
     }
 
     fn statement(&mut self, statement: &Value, depth: usize) -> Result<Statement, Problem> {
@@ -137,7 +158,8 @@ impl<'c> Compiler<'c> {
             },
             "SizeConstraintStatement" => self.text(body, TextTest::size(body)?, 1),
             "RegexMatchStatement" => {
-                let pattern = self.has_patterns.then(|| Pattern::new(body)).transpose()?;
+                let pattern =
+                    self.has_patterns.then(|| Pattern::new(body, self.is_pcre)).transpose()?;
                 self.text(body, TextTest::Patterns(pattern.into_iter().collect()), 3)
             }
             "RegexPatternSetReferenceStatement" => {
@@ -149,10 +171,11 @@ impl<'c> Compiler<'c> {
                 self.text(body, TextTest::Patterns(patterns), 25)
             }
             "IPSetReferenceStatement" => Ok(self.addresses(body)?),
-            "LabelMatchStatement" => {
-                self.charge(1)?;
-                Ok(Statement::Label(self.labels.rules(body)?))
+            "LabelMatchStatement" => self.label(body),
+            "GeoMatchStatement" if self.edition.is_some_and(|it| it.has_geo) => {
+                Ok(self.countries(body)?)
             }
+            "SqliMatchStatement" | "XssMatchStatement" => self.injection(kind, body),
             "ManagedRuleGroupStatement" if depth == 0 => {
                 unsupported(format!("{kind} {}", text(body, "Name")?))
             }
@@ -163,7 +186,49 @@ impl<'c> Compiler<'c> {
         }
     }
 
-    fn text(&mut self, statement: &Value, test: TextTest, cost: u64) -> Result<Statement, Problem> {
+    fn label(&mut self, statement: &Value) -> Result<Statement, Problem> {
+        self.charge(1)?;
+        let selection = self.labels.of_statement(statement, self.edition)?;
+        let mut rules = Vec::from_iter(selection.labels.iter().map(|(rule, _)| *rule));
+        rules.dedup();
+        if selection.locators.is_empty() {
+            return Ok(Statement::Label(rules));
+        }
+        Ok(Statement::Or(vec![Statement::Label(rules), Statement::GeoLabel(selection.into())]))
+    }
+
+    fn countries(&mut self, statement: &Value) -> Result<Statement, Invalid> {
+        self.charge(1)?;
+        let codes = items(&statement["CountryCodes"]).iter().filter_map(Value::as_str);
+        let codes: HashSet<_> = codes.map(str::to_owned).collect();
+        if codes.is_empty() {
+            return invalid("CountryCodes is empty; add a code such as US");
+        }
+        let config = Some(&statement["ForwardedIPConfig"]).filter(|it| !it.is_null());
+        let locator =
+            Locator { geo: Arc::clone(self.geo), header: config.map(Forwarded::new).transpose()? };
+        self.locators.push(locator.clone());
+        Ok(Statement::Countries(codes.into_iter().collect(), locator))
+    }
+
+    fn injection(&mut self, kind: &str, statement: &Value) -> Result<Statement, Problem> {
+        let Some(edition) = self.edition else { return unsupported(kind) };
+        let is_high = !statement["SensitivityLevel"].is_null()
+            && one_of(statement, "SensitivityLevel", &[("LOW", false), ("HIGH", true)])?;
+        let (cost, names): (_, &[_]) = match kind {
+            "XssMatchStatement" => (40, &["xss"]),
+            _ if is_high => (30, &["sql", "sql-extended", "sql-loose"]),
+            _ => (20, &["sql"]),
+        };
+        let (field, steps) = self.field(statement, cost)?;
+        let version = Version::numbered(edition.signatures);
+        let signatures = names.iter().map(|name| version.signature(name)).collect();
+        let weight = Values::EFFORT_PER_BYTE + EFFORT_PER_STEP * steps.count() as usize;
+        Ok(Statement::Injection(Box::new(Injection { field, steps, signatures, weight })))
+    }
+
+    /// Reads what a statement inspects, and charges for the statement.
+    fn field(&mut self, statement: &Value, cost: u64) -> Result<(Field, Transformations), Problem> {
         let field = Field::new(&statement["FieldToMatch"])?;
         let steps = Transformations::new(statement)?;
         self.charge(match field {
@@ -175,6 +240,11 @@ impl<'c> Compiler<'c> {
         if self.charged.insert(key) {
             self.charge(10 * steps.count())?;
         }
+        Ok((field, steps))
+    }
+
+    fn text(&mut self, statement: &Value, test: TextTest, cost: u64) -> Result<Statement, Problem> {
+        let (field, steps) = self.field(statement, cost)?;
         let weight = test.weight() + EFFORT_PER_STEP * steps.count() as usize;
         let lowercase = test.in_lowercase().filter(|_| matches!(field, Field::Path));
         let given = Statement::Text(Text { field, steps, test, weight });

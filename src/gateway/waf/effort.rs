@@ -34,6 +34,11 @@ impl Effort {
         self.left.get().checked_sub(units).map(|left| self.left.set(left)).is_some() || self.renew()
     }
 
+    /// Returns the part of a charge that the work did not need.
+    pub(crate) fn refund(&self, units: usize) {
+        self.left.set(self.left.get().saturating_add(units));
+    }
+
     #[cold]
     fn renew(&self) -> bool {
         let goes_on = self.deadline.is_some_and(|deadline| Instant::now() < deadline);

@@ -6,6 +6,7 @@ use serde_json::Value;
 use turnpike_http::{Known, Name};
 
 use crate::addresses::header_name;
+use crate::attacks::Parts;
 use crate::definition::{Invalid, Problem, choice, invalid, items, one_of, text, unsupported};
 use crate::effort::Effort;
 use crate::json_body::{self, MatchScope, Parsed};
@@ -24,6 +25,7 @@ const EFFORT_PER_BYTE: usize = 12;
 pub(crate) struct Workspace {
     pub(crate) effort: Effort,
     json: OnceCell<Box<Parsed>>,
+    pub(crate) parts: OnceCell<Box<Parts>>,
 }
 
 /// The statement's result in an exceptional case. `None` continues the inspection.
@@ -237,7 +239,7 @@ impl JsonBody {
         space: &Workspace,
         test: &dyn Fn(&[u8]) -> bool,
     ) -> bool {
-        let Workspace { effort, json } = space;
+        let Workspace { effort, json, .. } = space;
         if json.get().is_none() && !effort.spend(json_body::EFFORT_PER_BYTE * request.body.len()) {
             return false;
         }

@@ -51,6 +51,12 @@ impl<'r> Request<'r> {
         self.arguments().filter(move |(given, _)| is_named(given)).map(|(_, value)| value)
     }
 
+    /// Whether the body is declared to be a form.
+    pub(crate) fn is_form(&self) -> bool {
+        let mut types = self.headers.all(Known::ContentType);
+        types.any(|it| it.as_bytes().windows(10).any(|it| it.eq_ignore_ascii_case(b"urlencoded")))
+    }
+
     /// Returns the names and values of the cookies.
     pub(crate) fn cookies(&self) -> impl Iterator<Item = (&'r [u8], &'r [u8])> + use<'r> {
         let lines = self.headers.all(Known::Cookie);

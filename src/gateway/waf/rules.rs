@@ -1,70 +1,44 @@
 //! Compiles the rules of a web ACL, including those of its rule groups, into one list.
 
 use std::collections::HashSet;
+use std::sync::Arc;
 
 use serde_json::Value;
-use turnpike_model::waf::{Kind, Referenced, Resource};
+use turnpike_model::waf::{Edition, Kind, Referenced, Resource};
 
 use crate::action::Action;
+use crate::attacks::Version;
 use crate::compiler::Compiler;
-use crate::definition::{Invalid, Problem, by_priority, choice, invalid, items, text};
+use crate::definition::{Invalid, Problem, by_priority, invalid, items, text};
+use crate::geo::Geo;
 use crate::labels::Labels;
+use crate::managed;
+use crate::rule::{Reference, Rule};
 use crate::statement::Statement;
 
 /// The name of the rule that applies the default action, as in AWS's metrics.
 const DEFAULT_RULE: &str = "Default_Action";
 
-/// A rule that Turnpike cannot evaluate, and therefore skips.
+/// A rule that Turnpike could not evaluate when it was saved.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unenforced {
     /// The rule's name; `{rule}/{rule in the group}` for a rule of a rule group.
     pub rule: String,
     /// The first feature of the rule that is not supported.
     pub feature: String,
-}
-
-/// The metric and sampling settings of a `VisibilityConfig`.
-#[derive(Clone)]
-pub struct Visibility {
-    /// The name under which matches are counted and sampled.
-    pub metric: String,
-    /// Whether matches count in CloudWatch.
-    pub has_metrics: bool,
-    /// Whether matching requests are sampled.
-    pub has_samples: bool,
-}
-
-/// A compiled rule.
-pub struct Rule {
-    /// The rule's name; `{rule}/{rule in the group}` for a rule of a rule group.
-    pub name: String,
-    /// The name `{group}#{rule}`, for a rule of a rule group.
-    pub name_within_group: Option<String>,
-    /// The action for a matching request.
-    pub action: Action,
-    /// The fully qualified labels that the rule adds.
-    pub labels: Vec<String>,
-    /// The settings of the rule, and of its group and the rule that references the group.
-    pub visibility: Vec<Visibility>,
-    pub(crate) statement: Statement,
-    /// The number of following rules that a match skips: the rest of a group whose result is
-    /// overridden.
-    pub(crate) skips: usize,
+    /// Whether it can be evaluated now. It then counts its matches instead of being skipped.
+    pub counts: bool,
 }
 
 /// The rules of a web ACL or a rule group, in the order in which they run.
 pub(crate) struct Rules<'c> {
     pub(crate) compiler: Compiler<'c>,
+    /// Compiles unenforced rules with all that this node can do. It has its own labels and capacity,
+    /// so that these rules cannot affect the others.
+    pub(crate) trial: Compiler<'c>,
     pub(crate) enforced: Vec<Rule>,
     pub(crate) unenforced: Vec<Unenforced>,
     root: &'c Resource,
-}
-
-/// The web ACL's rule that references a rule group.
-#[derive(Clone, Copy)]
-struct Reference<'r> {
-    rule: &'r Value,
-    statement: &'r Value,
 }
 
 /// Returns a member of a resource's definition, or null.
@@ -76,18 +50,18 @@ impl<'c> Rules<'c> {
     pub(crate) fn compile(
         root: &'c Resource,
         referenced: &'c Referenced,
+        geo: &'c Arc<Geo>,
         has_patterns: bool,
     ) -> Result<Self, Invalid> {
         let (enforced, unenforced) = Default::default();
-        let mut rules =
-            Self { compiler: Compiler::new(referenced, has_patterns), enforced, unenforced, root };
+        let [compiler, mut trial] = [(); 2].map(|()| Compiler::new(referenced, geo, has_patterns));
+        trial.edition = Some(Edition { signatures: Version::LATEST, has_geo: geo.is_loaded() });
+        let mut rules = Self { compiler, trial, enforced, unenforced, root };
         for rule in sorted(root)? {
             let name = text(rule, "Name")?;
-            let added = match &rule["Statement"]["RuleGroupReferenceStatement"] {
-                statement if statement.is_null() || root.kind != Kind::WebAcl => {
-                    rules.add(rule, root, None)
-                }
-                statement => rules.add_group(Reference { rule, statement }),
+            let added = match reference_in(rule, root, "RuleGroupReferenceStatement") {
+                Some(reference) => rules.add_group(reference),
+                None => rules.add(rule, root, None),
             };
             added.map_err(|error| match error {
                 Invalid::Parameter(cause) => Invalid::Parameter(format!("rule {name}: {cause}")),
@@ -106,26 +80,12 @@ impl<'c> Rules<'c> {
             Err(Problem::Invalid(cause)) => return invalid(format!("DefaultAction: {cause}")),
             _ => return invalid("DefaultAction must be Allow or Block"),
         };
-        self.enforced.push(Rule {
-            name: DEFAULT_RULE.to_owned(),
-            name_within_group: None,
-            action,
-            labels: Vec::new(),
-            visibility: visibility([member(self.root, "VisibilityConfig")]),
-            statement: Statement::Always,
-            skips: 0,
-        });
+        let configs = [member(self.root, "VisibilityConfig")];
+        self.enforced.push(Rule::new(DEFAULT_RULE.to_owned(), Statement::Always, action, &configs));
         Ok(())
     }
 
     fn add_group(&mut self, reference: Reference<'_>) -> Result<(), Invalid> {
-        choice(&reference.rule["Statement"], "a statement")?;
-        if !reference.rule["Action"].is_null() || !items(&reference.rule["RuleLabels"]).is_empty() {
-            return invalid(
-                "a rule group's reference takes OverrideAction, not Action or RuleLabels",
-            );
-        }
-        let (result, settings) = choice(&reference.rule["OverrideAction"], "OverrideAction")?;
         let group = self.compiler.resource(reference.statement, Kind::RuleGroup)?;
         let (start, before) = (self.enforced.len(), self.compiler.capacity());
         let rules = sorted(group)?;
@@ -138,14 +98,7 @@ impl<'c> Rules<'c> {
         rules.into_iter().try_for_each(|rule| self.add(rule, group, Some(reference)))?;
         let reserved = member(group, "Capacity").as_u64().unwrap_or(1);
         self.compiler.charge(reserved.saturating_sub(self.compiler.capacity() - before))?;
-        if result == "Count" {
-            for (after, rule) in self.enforced[start..].iter_mut().rev().enumerate() {
-                if !matches!(rule.action, Action::Count(_)) {
-                    (rule.action, rule.skips) = (Action::count(settings)?, after);
-                }
-            }
-        }
-        Ok(())
+        reference.override_result(&mut self.enforced[start..])
     }
 
     /// Adds a rule of `owner`, or records why it is not enforced.
@@ -164,55 +117,81 @@ impl<'c> Rules<'c> {
         let labels =
             Labels::of_rule(rule, &format!("awswaf:{account}:{}:{}:", owner.kind, owner.name))?;
         self.compiler.charge(labels.len() as u64 / 5)?;
-        let statement = self.compiler.rule(&rule["Statement"], &format!("{} {name}", self.root.id));
-        match statement.and_then(|it| Ok((it, self.action(rule, owner, reference)?))) {
-            Ok((statement, action)) => {
-                self.compiler.labels.add(&labels, Some(self.enforced.len()));
-                let outer = reference
-                    .map(|it| [member(owner, "VisibilityConfig"), &it.rule["VisibilityConfig"]]);
-                let configs =
-                    [&rule["VisibilityConfig"]].into_iter().chain(outer.into_iter().flatten());
-                self.enforced.push(Rule {
-                    name,
-                    name_within_group: reference.map(|_| format!("{}#{own_name}", owner.name)),
-                    action,
-                    labels,
-                    visibility: visibility(configs),
-                    statement,
-                    skips: 0,
-                });
+        let identity = format!("{} {name}", self.root.id);
+        let compile = |compiler: &mut Compiler<'_>| {
+            (compiler.is_pcre, compiler.locators) = (owner.edition.is_some(), Vec::new());
+            if let Some(reference) = reference_in(rule, owner, "ManagedRuleGroupStatement") {
+                return managed::compile(compiler, reference);
             }
+            let statement = compiler.rule(&rule["Statement"], &identity)?;
+            let mut configs = vec![&rule["VisibilityConfig"]];
+            let outer = reference
+                .map(|it| [member(owner, "VisibilityConfig"), &it.rule["VisibilityConfig"]]);
+            configs.extend(outer.into_iter().flatten());
+            Ok(vec![Rule {
+                name_within_group: reference.map(|_| format!("{}#{own_name}", owner.name)),
+                labels: labels.clone(),
+                ..Rule::new(name.clone(), statement, action(rule, owner, reference)?, &configs)
+            }])
+        };
+        self.compiler.edition = owner.edition.or(self.root.edition);
+        match compile(&mut self.compiler) {
+            Ok(rules) => self.enforce(rules)?,
             Err(Problem::Unsupported(feature)) => {
                 self.compiler.charge(1)?;
-                self.compiler.labels.add(&labels, None);
-                self.unenforced.push(Unenforced { rule: name, feature });
+                self.compiler.labels.add_unenforced(&labels);
+                let counts = compile(&mut self.trial).is_ok_and(|rules| self.count(rules).is_ok());
+                if !counts {
+                    self.trial.labels.add_unenforced(&labels);
+                }
+                self.unenforced.push(Unenforced { rule: name, feature, counts });
             }
             Err(Problem::Invalid(error)) => return Err(error),
         }
         Ok(())
     }
 
-    /// Returns a rule's action, or the web ACL's override of it.
-    fn action(
-        &self,
-        rule: &Value,
-        owner: &Resource,
-        reference: Option<Reference<'_>>,
-    ) -> Result<Action, Problem> {
-        if rule["Action"].is_null() || !rule["OverrideAction"].is_null() {
-            return invalid("the rule needs an Action; OverrideAction is only for rule groups");
-        }
-        let listed = |list: &str| {
-            items(&reference?.statement[list]).iter().find(|entry| entry["Name"] == rule["Name"])
-        };
-        match (listed("RuleActionOverrides"), listed("ExcludedRules")) {
-            (Some(changed), _) => {
-                Action::new(&changed["ActionToUse"], member(self.root, "CustomResponseBodies"))
-            }
-            (None, Some(_)) => Ok(Action::Count(Vec::new())),
-            (None, None) => Action::new(&rule["Action"], member(owner, "CustomResponseBodies")),
-        }
+    fn enforce(&mut self, rules: Vec<Rule>) -> Result<(), Invalid> {
+        let (first, locators) = (self.enforced.len(), &self.compiler.locators);
+        self.compiler.labels.add(first, rules.iter().map(|it| &*it.labels), locators)?;
+        // The limits of rules that only count must not invalidate the web ACL.
+        _ = self.trial.labels.add(first, rules.iter().map(|it| &*it.labels), locators);
+        self.enforced.extend(rules);
+        Ok(())
     }
+
+    fn count(&mut self, mut rules: Vec<Rule>) -> Result<(), Invalid> {
+        let labels = rules.iter().map(|it| &*it.labels);
+        self.trial.labels.add(self.enforced.len(), labels, &self.trial.locators)?;
+        for (after, rule) in rules.iter_mut().rev().enumerate() {
+            rule.only_count(Action::Count(Vec::new()), after);
+        }
+        self.enforced.extend(rules);
+        Ok(())
+    }
+}
+
+/// The rule as a reference, if it belongs to a web ACL and has this kind of statement.
+fn reference_in<'r>(rule: &'r Value, owner: &'r Resource, kind: &str) -> Option<Reference<'r>> {
+    let (statement, bodies) = (&rule["Statement"][kind], member(owner, "CustomResponseBodies"));
+    (owner.kind == Kind::WebAcl && !statement.is_null()).then_some(Reference {
+        rule,
+        statement,
+        bodies,
+    })
+}
+
+/// Returns a rule's action, or the web ACL's override of it.
+fn action(
+    rule: &Value,
+    owner: &Resource,
+    reference: Option<Reference<'_>>,
+) -> Result<Action, Problem> {
+    if rule["Action"].is_null() || !rule["OverrideAction"].is_null() {
+        return invalid("the rule needs an Action; OverrideAction is only for rule groups");
+    }
+    let changed = reference.and_then(|it| it.action_for(rule["Name"].as_str()?));
+    changed.unwrap_or_else(|| Action::new(&rule["Action"], member(owner, "CustomResponseBodies")))
 }
 
 /// Returns a resource's rules in priority order.
@@ -223,23 +202,4 @@ fn sorted(resource: &Resource) -> Result<Vec<&Value>, Invalid> {
         Some(rule) => invalid(format!("two rules are named {}; names must differ", rule["Name"])),
         None => Ok(rules),
     }
-}
-
-/// Reads visibility settings. Settings with the same metric name are merged, so that a request
-/// counts once.
-fn visibility<'v>(configs: impl IntoIterator<Item = &'v Value>) -> Vec<Visibility> {
-    let mut all: Vec<Visibility> = Vec::new();
-    for config in configs {
-        let Some(metric) = config["MetricName"].as_str() else { continue };
-        let has_metrics = config["CloudWatchMetricsEnabled"] == true;
-        let has_samples = config["SampledRequestsEnabled"] == true;
-        match all.iter_mut().find(|known| known.metric == metric) {
-            Some(known) => {
-                known.has_metrics |= has_metrics;
-                known.has_samples |= has_samples;
-            }
-            None => all.push(Visibility { metric: metric.to_owned(), has_metrics, has_samples }),
-        }
-    }
-    all
 }

@@ -25,6 +25,8 @@ pub struct Sample {
     pub rule_within_group: Option<String>,
     /// The caller's address.
     pub client_ip: String,
+    /// Its country, if the node has a geo database.
+    pub country: Option<String>,
     /// The request's method.
     pub method: String,
     /// The path and the query.

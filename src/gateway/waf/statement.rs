@@ -4,7 +4,10 @@ use std::sync::Arc;
 
 use crate::addresses::{Forwarded, IpSet};
 use crate::aggregation::Aggregation;
+use crate::attacks::{Check, Signature, Values};
 use crate::field::{Field, Workspace};
+use crate::geo::{self, Locator};
+use crate::labels::Selection;
 use crate::rates::{RateRule, Rates};
 use crate::request::Request;
 use crate::spellings::Spellings;
@@ -21,6 +24,12 @@ pub(crate) enum Statement {
     Addresses(Arc<IpSet>, Option<Forwarded>),
     /// Matches if one of these earlier rules has matched.
     Label(Vec<usize>),
+    /// Matches if an earlier geo match has added one of these labels.
+    GeoLabel(Box<Selection>),
+    Countries(Vec<String>, Locator),
+    Injection(Box<Injection>),
+    /// A rule of a managed group, and the group's scope.
+    Managed(Check, Arc<Statement>),
     Rate(Box<Rate>),
     And(Vec<Statement>),
     Or(Vec<Statement>),
@@ -32,6 +41,15 @@ pub(crate) struct Text {
     pub(crate) steps: Transformations,
     pub(crate) test: TextTest,
     /// The worst effort for one byte of a value.
+    pub(crate) weight: usize,
+}
+
+/// A search for SQL injection or XSS.
+pub(crate) struct Injection {
+    pub(crate) field: Field,
+    pub(crate) steps: Transformations,
+    pub(crate) signatures: Vec<&'static Signature>,
+    /// The effort of transforming and splitting one byte.
     pub(crate) weight: usize,
 }
 
@@ -113,6 +131,29 @@ impl Text {
     }
 }
 
+impl Injection {
+    /// A tokenizer reads only the start of a value, so a field with several values is split.
+    fn matches(&self, request: &Request<'_>, space: &Workspace) -> bool {
+        self.field.any(request, space, |text| {
+            if !space.effort.spend(self.weight * (text.len() + 1)) {
+                return false;
+            }
+            let (text, mut values) = (self.steps.apply(text), Values::default());
+            match &self.field {
+                Field::Path => values.add_path(&text),
+                Field::Query => values.add_document(&text, true),
+                Field::Body(_) => values.add_document(&text, request.is_form()),
+                Field::Header(name) if name.is("cookie") => {
+                    values.add(&text);
+                    values.add_pairs(&text, b';');
+                }
+                _ => values.add(&text),
+            }
+            self.signatures.iter().any(|it| it.matches(&values, &space.effort))
+        })
+    }
+}
+
 impl Statement {
     /// The most common statements are evaluated in the caller's loop, without a call.
     #[inline(always)]
@@ -144,6 +185,27 @@ impl Statement {
                     matched.iter().any(|it| rules.contains(it) && !doubtful.contains(it))
                 }
             },
+            Self::GeoLabel(it) => {
+                space.effort.spend(3 * geo::EFFORT * it.locators.len())
+                    && it.geo_labels(request).next().is_some()
+            }
+            Self::Countries(codes, locator) => {
+                space.effort.spend(geo::EFFORT) && locator.is_in(request, codes)
+            }
+            Self::Injection(it) => {
+                let folded = request.spellings.and_then(|it| it.headers.as_ref());
+                let is_header = matches!(it.field, Field::Header(_) | Field::Headers(_));
+                it.matches(request, space)
+                    || (is_header
+                        && readings == Readings::Any
+                        && folded.is_some_and(|headers| {
+                            it.matches(&Request { headers, ..*request }, space)
+                        }))
+            }
+            Self::Managed(check, scope) => {
+                scope.matches(subject)
+                    && check.matches(request, space.parts.get_or_init(Box::default), &space.effort)
+            }
             Self::Rate(rate) => {
                 // A rule that is interrupted runs again, and must not count twice.
                 rate.scope.matches(subject)
@@ -162,10 +224,17 @@ impl Statement {
     pub(crate) fn reads_body(&self) -> bool {
         match self {
             Self::Text(text) => matches!(text.field, Field::Body(_) | Field::Json(_)),
+            Self::Injection(it) => matches!(it.field, Field::Body(_) | Field::Json(_)),
+            Self::Managed(check, scope) => check.reads_body() || scope.reads_body(),
             Self::Rate(rate) => rate.scope.reads_body(),
             Self::And(all) | Self::Or(all) => all.iter().any(Self::reads_body),
             Self::Not(statement) => statement.reads_body(),
-            Self::Always | Self::MixedCase(_) | Self::Addresses(..) | Self::Label(_) => false,
+            Self::Always
+            | Self::MixedCase(_)
+            | Self::Addresses(..)
+            | Self::Label(_)
+            | Self::GeoLabel(_)
+            | Self::Countries(..) => false,
         }
     }
 }

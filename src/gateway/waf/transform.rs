@@ -33,7 +33,7 @@ const TRANSFORMATIONS: &[(&str, Transformation)] = &[
     ("CMD_LINE", simplify_command_line),
     ("COMPRESS_WHITE_SPACE", |text| has(text, is_space).then(|| compress_spaces(text))),
     ("HEX_DECODE", |text| hex::decode(text).ok()),
-    ("HTML_ENTITY_DECODE", |text| text.contains(&b'&').then(|| decode(text, html_entity))),
+    ("HTML_ENTITY_DECODE", |text| text.contains(&b'&').then(|| html_decoded(text))),
     ("LOWERCASE", |text| {
         has(text, |it| it.is_ascii_uppercase()).then(|| text.to_ascii_lowercase())
     }),
@@ -48,7 +48,7 @@ const TRANSFORMATIONS: &[(&str, Transformation)] = &[
     ("TRIM_RIGHT", |text| Some(text.trim_ascii_end().to_vec())),
     ("UPPERCASE", |text| Some(text.to_ascii_uppercase())),
     ("URL_DECODE", |text| has(text, is_url_escape).then(|| decode(text, url_escape))),
-    ("URL_DECODE_UNI", |text| has(text, is_url_escape).then(|| decode(text, unicode_escape))),
+    ("URL_DECODE_UNI", |text| has(text, is_url_escape).then(|| url_decoded(text))),
 ];
 
 /// The transformations of a statement, in the order in which they run.
@@ -82,7 +82,6 @@ impl Transformations {
         Ok(Self(all))
     }
 
-    /// Whether the text stays as it is.
     /// The same with `LOWERCASE` at the end.
     pub(crate) fn then_lowercase(mut self) -> Self {
         self.0.push(|text| Some(text.to_ascii_lowercase()));
@@ -192,6 +191,14 @@ fn decode(mut text: &[u8], sequence: impl Fn(&[u8]) -> Option<(u8, usize)>) -> V
     }
     decoded.extend_from_slice(text);
     decoded
+}
+
+pub(crate) fn url_decoded(text: &[u8]) -> Vec<u8> {
+    decode(text, unicode_escape)
+}
+
+pub(crate) fn html_decoded(text: &[u8]) -> Vec<u8> {
+    decode(text, html_entity)
 }
 
 fn hex_byte(high: u8, low: u8) -> Option<u8> {

@@ -1,5 +1,6 @@
 //! A compiled web ACL, and the inspection of a request.
 
+use std::sync::Arc;
 use std::time::Instant;
 
 use turnpike_model::waf::{Referenced, Resource};
@@ -8,9 +9,11 @@ use crate::action::Action;
 use crate::definition::{Invalid, one_of};
 use crate::effort::Effort;
 use crate::field::Workspace;
+use crate::geo::{Geo, Locator};
 use crate::rates::Rates;
 use crate::request::Request;
-use crate::rules::{Rule, Rules, Unenforced, member};
+use crate::rule::Rule;
+use crate::rules::{Rules, Unenforced, member};
 use crate::statement::{Readings, Statement, Subject};
 
 /// The number of bytes of a body that rules inspect, unless `AssociationConfig` sets it.
@@ -20,13 +23,15 @@ const DEFAULT_BODY_LIMIT: usize = 16 * 1024;
 pub struct WebAcl {
     /// The rules in the order in which they run. The last one applies the default action.
     pub rules: Vec<Rule>,
-    /// The rules that are skipped.
+    /// The rules that are skipped, or only count.
     pub unenforced: Vec<Unenforced>,
     /// The number of bytes of a body that rules inspect.
     pub body_limit: usize,
     pub(crate) capacity: u64,
     /// The number of rules before the first one that reads the body.
     head_rules: usize,
+    /// The addresses that geo matches look up, each with the index of the first such rule.
+    locators: Vec<(usize, Locator)>,
 }
 
 /// The progress of one request through the rules. By default, its work has no limit.
@@ -62,25 +67,42 @@ impl Inspection {
 
 impl WebAcl {
     /// Compiles a web ACL with the resources that it references.
-    pub fn compile(resource: &Resource, referenced: &Referenced) -> Result<Self, Invalid> {
-        Self::new(resource, referenced, true)
+    pub fn compile(
+        resource: &Resource,
+        referenced: &Referenced,
+        geo: &Arc<Geo>,
+    ) -> Result<Self, Invalid> {
+        Self::new(resource, referenced, geo, true)
     }
 
     pub(crate) fn new(
         resource: &Resource,
         referenced: &Referenced,
+        geo: &Arc<Geo>,
         has_patterns: bool,
     ) -> Result<Self, Invalid> {
-        let mut rules = Rules::compile(resource, referenced, has_patterns)?;
+        let mut rules = Rules::compile(resource, referenced, geo, has_patterns)?;
         rules.add_default()?;
-        let Rules { compiler, enforced: rules, unenforced, .. } = rules;
+        let Rules { compiler, trial, enforced: rules, unenforced, .. } = rules;
         Ok(Self {
             head_rules: rules.iter().take_while(|rule| !rule.statement.reads_body()).count(),
             rules,
             unenforced,
             body_limit: body_limit(resource)?,
             capacity: compiler.capacity(),
+            locators: trial.labels.locators,
         })
+    }
+
+    /// Whether a rule needs a geo database.
+    pub fn has_geo_match(&self) -> bool {
+        !self.locators.is_empty()
+    }
+
+    /// The labels that the geo matches up to this rule add.
+    pub fn geo_labels(&self, request: &Request<'_>, last_rule: usize) -> Vec<String> {
+        let reached = self.locators.iter().filter(|(rule, _)| *rule <= last_rule);
+        reached.flat_map(|(_, locator)| locator.labels(request)).collect()
     }
 
     /// Runs the rules that precede the first use of the body, so that they can block a request

@@ -132,8 +132,8 @@ metrics! {
          Default_Action counts requests that no rule allowed or blocked.";
     WEB_ACL_UNENFORCED: Gauge "turnpike_web_acl_unenforced_rule_info",
         &["web_acl", "rule", "feature"],
-        "1 for each stored rule of a web ACL that is skipped because it uses an unsupported \
-         feature.";
+        "1 for each stored rule of a web ACL that is skipped or only counts, because it uses a \
+         feature that was unsupported when it was saved.";
     REQUESTS_SHED: Counter "turnpike_shed_requests_total", &[],
         "Requests rejected with 503 before routing because the node was overloaded \
          (--shed-delay-ms).";

@@ -15,10 +15,11 @@ use crate::members::{Members, without};
 use crate::paging::{joined, pages};
 use crate::report::Level;
 use crate::run::Run;
-use crate::side::{Rejected, Side, found};
+use crate::side::{GATEWAY, Rejected, Side, found};
 use crate::tags::remove_system_tags;
 use turnpike_model::json::{items, members, take, text, without_nulls};
-use turnpike_model::waf::{Kind, Referenced};
+use turnpike_model::waf::{Edition, Kind, Referenced, lowercase_field_names};
+use turnpike_waf::Version;
 
 const SCOPE: &str = "REGIONAL";
 /// Maximum number of items on a page, as AWS allows.
@@ -79,6 +80,8 @@ struct Source {
 struct Done {
     moved: Referenced,
     failed: BTreeSet<String>,
+    /// What the cluster can evaluate.
+    edition: Option<Edition>,
 }
 
 /// Copies all resources, or those that the chosen APIs use.
@@ -102,13 +105,27 @@ pub(crate) async fn copy(run: &Run<'_>, references: &BTreeSet<String>) -> Result
             }
         }
     }
-    let mut done = Done::default();
+    if all.is_empty() {
+        return Ok(());
+    }
+    let mut done = Done { edition: edition(run.target).await?, ..Done::default() };
     for source in all.iter().rev() {
         if !copy_one(run, source, &mut done).await? {
             done.failed.insert(text(&source.summary["ARN"]).to_owned());
         }
     }
     Ok(())
+}
+
+/// A user who may not ask the cluster gets the rules that need no setup.
+async fn edition(target: &Side) -> Result<Option<Edition>> {
+    match target.get(GATEWAY, "/_turnpike/web-acls").await {
+        Ok(mut status) => Ok(serde_json::from_value(take(&mut status, "edition"))?),
+        Err(error) if error.downcast_ref::<Rejected>().is_some_and(|it| it.status < 500) => {
+            Ok(Some(Edition { signatures: Version::LATEST, has_geo: false }))
+        }
+        Err(error) => Err(error),
+    }
 }
 
 /// Gives a stage of the cluster a web ACL of the cluster, or none.
@@ -133,7 +150,7 @@ async fn copy_one(run: &Run<'_>, source: &Source, done: &mut Done) -> Result<boo
     };
     let mut item = Item::new(of.noun, name, "", definition.clone(), target);
     let uses_failed = !arns::find(&definition["Rules"].to_string()).is_disjoint(&done.failed);
-    let resource = rules::keep_enforceable(&mut item, of.kind, summary, &done.moved);
+    let resource = rules::keep_enforceable(&mut item, of.kind, summary, &done.moved, done.edition);
     rules::rename(run, &mut item.source);
     if of.kind == Kind::WebAcl {
         report_surroundings(run, &item, arn).await?;
@@ -239,6 +256,10 @@ async fn read(side: &Side, of: &Type, summary: &Value) -> Result<Value> {
     let input = json!({"Scope": SCOPE, "Name": summary["Name"], "Id": summary["Id"]});
     let mut output = call(side, &format!("Get{}", of.wire), input).await?;
     let mut definition = of.members.known(take(&mut output, of.wire));
+    lowercase_field_names(&mut definition);
+    if let Some(rules) = output.get(rules::UNENFORCED) {
+        definition[rules::UNENFORCED] = rules.clone();
+    }
     if definition["Description"] == "" {
         take(&mut definition, "Description");
     }

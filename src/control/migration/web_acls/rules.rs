@@ -2,6 +2,8 @@
 //!
 //! The cluster's own engine decides, in this process, so a dry run needs no resource in the cluster.
 
+use std::collections::BTreeMap;
+
 use serde_json::Value;
 
 use crate::item::Item;
@@ -9,9 +11,11 @@ use crate::members::without;
 use crate::report::Level;
 use crate::run::Run;
 use turnpike_model::json::{items, take, text};
-use turnpike_model::waf::{Kind, Referenced, Resource};
-use turnpike_waf::check;
+use turnpike_model::waf::{Edition, Kind, Referenced, Resource};
+use turnpike_waf::{check, managed_uses};
 
+/// The member in which a cluster lists the rules that it does not enforce.
+pub(super) const UNENFORCED: &str = "UnenforcedRules";
 /// The settings that the cluster does not store.
 const SETTINGS: [&str; 3] = ["DataProtectionConfig", "MonetizationConfig", "AnalyticsConfig"];
 /// The members that list the rule groups of AWS Firewall Manager.
@@ -25,7 +29,10 @@ pub(super) fn keep_enforceable(
     kind: Kind,
     summary: &Value,
     referenced: &Referenced,
+    edition: Option<Edition>,
 ) -> Resource {
+    let unenforced = take(&mut item.source, UNENFORCED);
+    item.target.iter_mut().for_each(|target| _ = take(target, UNENFORCED));
     let settings = SETTINGS.into_iter().filter(|name| !take(&mut item.source, name).is_null());
     let settings: Vec<_> = settings.map(str::to_owned).collect();
     if !settings.is_empty() {
@@ -43,6 +50,7 @@ pub(super) fn keep_enforceable(
         arn: text(&summary["ARN"]).to_owned(),
         lock_token: String::new(),
         tags: Default::default(),
+        edition,
         definition: without(&item.source, &["Name", "tags"])
             .as_object()
             .cloned()
@@ -51,19 +59,49 @@ pub(super) fn keep_enforceable(
     if item.source["Rules"].is_array() {
         omitted.extend(remove_invalid(&mut resource, referenced));
         let skipped = check(&resource, referenced).map(|it| it.unenforced).unwrap_or_default();
-        omitted.extend(skipped.iter().map(|it| format!("{} uses {}", it.rule, it.feature)));
+        let skipped = skipped.iter().map(|it| (&*it.rule, format!("uses {}", it.feature)));
+        // Moving must not make a rule block that the source only counts or skips.
+        let idle = items(&unenforced)
+            .iter()
+            .map(|it| (text(&it["Rule"]), "is not enforced at the source".to_owned()));
+        let skipped = BTreeMap::from_iter(idle.chain(skipped));
+        omitted.extend(skipped.iter().map(|(rule, reason)| format!("{rule} {reason}")));
         let rules = resource.definition.get("Rules").map(items).unwrap_or_default();
-        let is_kept = |rule: &&Value| !skipped.iter().any(|it| rule["Name"] == it.rule);
+        let is_kept = |rule: &&Value| !skipped.contains_key(text(&rule["Name"]));
         item.source["Rules"] = rules.iter().filter(is_kept).cloned().collect();
+        report_own_patterns(item, &resource);
     }
     if !omitted.is_empty() {
         let message = "The cluster cannot evaluate these rules, so the resource moves without them. \
                        Their requests go on to the remaining rules and the default action.";
-        let advice =
-            "Replace them with supported rules, or keep a firewall in front of the cluster.";
+        let advice = "Replace them with supported rules, or keep a firewall in front of the cluster. \
+                      For a geo match, start all nodes with --geo-database.";
         item.report_all(Level::Error, message, omitted, advice);
     }
     resource
+}
+
+/// Reports the moved rules that detect attacks.
+fn report_own_patterns(item: &Item, resource: &Resource) {
+    let (uses, mut places) = (managed_uses(resource), Vec::new());
+    for rule in items(&item.source["Rules"]) {
+        let (name, statement) = (text(&rule["Name"]), rule["Statement"].to_string());
+        if let Some(used) = uses.iter().find(|it| it.rule == name) {
+            places.push(format!("{name} has the version {}", used.version));
+            places
+                .extend(used.unknown_overrides.iter().map(|it| format!("{name} has no rule {it}")));
+        } else if statement.contains("SqliMatchStatement")
+            || statement.contains("XssMatchStatement")
+        {
+            places.push(name.to_owned());
+        }
+    }
+    if !places.is_empty() {
+        let message = "These rules use Turnpike's own patterns, because AWS does not publish its \
+                       patterns. They may block other requests than at AWS.";
+        let advice = "Set them to Count at first, and review `turnpike counted`.";
+        item.report_all(Level::Warning, message, places, advice);
+    }
 }
 
 /// Removes the rules that make a resource invalid, such as a reference to another account's rule

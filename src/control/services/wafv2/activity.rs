@@ -19,7 +19,7 @@ use turnpike_model::waf::Kind;
 use turnpike_waf::{Activity, Sample};
 
 /// Timeout for another node's response.
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
+pub(super) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum age of a sample in a response, in seconds: three hours, as at AWS.
 const MAX_AGE: f64 = 10_800.0;
 /// Maximum number of addresses in a response, as at AWS.
@@ -137,6 +137,7 @@ fn show_sample(sample: &Sample) -> Value {
     without_nulls(json!({
         "Request": {
             "ClientIP": sample.client_ip,
+            "Country": sample.country,
             "URI": sample.uri,
             "Method": sample.method,
             "HTTPVersion": sample.version,

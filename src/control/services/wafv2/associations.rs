@@ -126,10 +126,11 @@ impl Target<'_> {
             );
             return Err(told("WAFInvalidOperationException", message));
         }
+        let nodes = self.nodes().await;
         self.change(|| {
             let (found, (edit, _)) = (self.find(Kind::WebAcl, &arn)?, self.association(&stage)?);
             // The web ACL may come from a backup, or from a node with another setting.
-            self.check_enforced(&found.value, &self.report(&found.value)?.unenforced)?;
+            self.check_enforced(&found.value, &self.report(&found.value)?.unenforced, &nodes)?;
             let (api, name) = (stage.api.clone(), stage.name.clone());
             let association = Association { api, stage: name, web_acl: arn.clone() };
             let edit = edit.rely_on(&key(&found.value), &found);

@@ -1,7 +1,5 @@
 //! Finds resources in the catalog. Definitions can be large, so they are decoded outside its lock.
 
-use serde_json::Value;
-
 use super::Target;
 use super::errors::{invalid, not_found};
 use super::kinds::{self, KINDS, noun};
@@ -24,6 +22,21 @@ pub(super) fn by_id(
 pub(super) fn by_arn(catalog: &Catalog, arn: &str) -> Result<Option<Stored<Resource>>, Error> {
     let Some((kind, id)) = parse_arn(arn) else { return Ok(None) };
     Ok(by_id(catalog, kind, id)?.filter(|found| found.value.arn == arn))
+}
+
+pub(super) fn by_name(
+    catalog: &Catalog,
+    kind: Kind,
+    name: &str,
+) -> Result<Option<Resource>, Error> {
+    let in_arn = format!("/{name}/");
+    for document in all(catalog, kind).iter().filter(|it| it.mentions(&in_arn)) {
+        let resource = document.read()?;
+        if resource.name == name {
+            return Ok(Some(resource));
+        }
+    }
+    Ok(None)
 }
 
 /// All resources of a type, not yet decoded.
@@ -59,22 +72,6 @@ pub(super) fn unchanged(catalog: &Catalog) -> Edit {
             |kind: Kind| Edit::new().unchanged(documents, &keys::waf_resources(kind.as_str()));
         KINDS.into_iter().map(of_kind).collect()
     })
-}
-
-/// The values of all members with this name in a definition's rules, at any depth.
-pub(super) fn in_rules<'r>(resource: &'r Resource, name: &str) -> Vec<&'r Value> {
-    let (mut found, mut pending) = (Vec::new(), Vec::from_iter(resource.definition.get("Rules")));
-    while let Some(value) = pending.pop() {
-        match value {
-            Value::Array(items) => pending.extend(items),
-            Value::Object(members) => {
-                found.extend(members.get(name));
-                pending.extend(members.values());
-            }
-            _ => {}
-        }
-    }
-    found
 }
 
 impl Target<'_> {

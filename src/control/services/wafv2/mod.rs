@@ -6,10 +6,13 @@
 mod access;
 mod activity;
 mod associations;
+mod counted;
 mod documents;
 mod errors;
 mod kinds;
+mod managed;
 mod members;
+mod nodes;
 mod operations;
 mod resources;
 mod show;
@@ -29,9 +32,11 @@ use turnpike_control::wire::typed::Typed;
 use turnpike_control::wire::{Call, Error, Page, aws_json};
 use turnpike_control::{Context, Service};
 use turnpike_identity::sigv4;
+use turnpike_model::waf::Kind;
 use turnpike_waf::Activity;
 
 pub use activity::outdated_nodes;
+pub use counted::counted;
 pub use status::status;
 
 /// Maximum wait for this node's other changes. A change then proceeds and may conflict.
@@ -68,6 +73,8 @@ impl State {
     /// that Turnpike cannot evaluate are stored instead of rejected.
     pub fn start(catalog: &Catalog, activity: Activity, stores_unenforced: bool) -> Self {
         activity::serve(catalog, &activity);
+        counted::serve(catalog.cluster(), activity.tally.clone());
+        nodes::serve(catalog.cluster(), activity.geo.clone());
         Self { activity, stores_unenforced, turn: Mutex::new(()) }
     }
 }
@@ -95,6 +102,14 @@ impl<'a> Target<'a> {
         Ok(Self { context, catalog: &context.control.catalog, input, state: context.state()? })
     }
 
+    /// An IP set needs nothing of the nodes, so its frequent updates do not wait for them.
+    async fn nodes(&self) -> nodes::Nodes {
+        if self.kind() == Kind::IpSet {
+            return nodes::Nodes::default();
+        }
+        nodes::Nodes::ask(self.catalog.cluster(), &self.state.activity.geo).await
+    }
+
     /// Commits the edit that `decide` returns, and waits until every live node has applied it.
     async fn change(&self, decide: impl FnOnce() -> Result<(Edit, Value), Error>) -> Output {
         let turn = tokio::time::timeout(TURN_TIMEOUT, self.state.turn.lock()).await;
@@ -117,10 +132,9 @@ impl<'a> Target<'a> {
         Ok(page.ok_or_else(|| errors::invalid(expected))?.take(items, key))
     }
 
-    /// Lists logging configurations or managed rule groups, of which a cluster has none.
+    /// A cluster has no logging configurations.
     fn list_nothing(&self) -> Output {
-        let name = self.context.operation().trim_start_matches("List");
-        Ok(json!({name.trim_start_matches("Available"): []}))
+        Ok(json!({"LoggingConfigurations": []}))
     }
 
     /// Reads a logging configuration or a permission policy, of which a cluster has none.

@@ -29,7 +29,7 @@ operations! {
     ListRuleGroups: Read, all_of_kind() => list_resources();
     ListIPSets: Read, all_of_kind() => list_resources();
     ListRegexPatternSets: Read, all_of_kind() => list_resources();
-    CheckCapacity: Read, all_of_kind(), body: PATTERNS => check_capacity();
+    CheckCapacity: Read, all_of_kind(), body: PATTERNS => check_capacity().await;
 
     TagResource: Write, resource("ResourceARN") => change_tags().await;
     UntagResource: Write, resource("ResourceARN") => change_tags().await;
@@ -46,5 +46,8 @@ operations! {
     GetLoggingConfiguration: Read, resource("ResourceArn") => get_nothing();
     GetPermissionPolicy: Read, resource("ResourceArn") => get_nothing();
     ListLoggingConfigurations: Read, all_of_kind() => list_nothing();
-    ListAvailableManagedRuleGroups: Read, all_of_kind() => list_nothing();
+
+    ListAvailableManagedRuleGroups: Read, all_of_kind() => list_managed_groups();
+    ListAvailableManagedRuleGroupVersions: Read, all_of_kind() => list_managed_versions();
+    DescribeManagedRuleGroup: Read, all_of_kind() => describe_managed_group();
 }

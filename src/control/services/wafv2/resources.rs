@@ -33,12 +33,23 @@ impl Target<'_> {
             definition.entry("Rules").or_insert(json!([]));
         }
         let [id, name, arn, lock_token] = Default::default();
-        Resource { kind, id, name, arn, lock_token, tags: Default::default(), definition }
+        Resource {
+            kind,
+            id,
+            name,
+            arn,
+            lock_token,
+            tags: Default::default(),
+            definition,
+            edition: None,
+        }
     }
 
     pub(super) async fn create(&self) -> Output {
         let (kind, id, name) = (self.kind(), new_token(), self.input.required::<String>("Name")?);
+        let nodes = self.nodes().await;
         let mut resource = Resource {
+            edition: nodes.edition(None),
             arn: self.new_arn(kind, &name, &id),
             id,
             name,
@@ -49,7 +60,7 @@ impl Target<'_> {
         resource.tags = system_tags::added_to(resource.tags);
         self.change(|| {
             let edit = documents::unchanged(self.catalog);
-            self.validate(&resource)?;
+            self.validate(&resource, &nodes)?;
             self.check_room(&resource)?;
             let output = json!({"Summary": show::summary(&resource)});
             Ok((edit.create(&key(&resource), &resource), output))
@@ -60,12 +71,9 @@ impl Target<'_> {
     /// Rejects a new resource whose name is taken, or that exceeds the quota.
     fn check_room(&self, Resource { kind, name, .. }: &Resource) -> Result<(), Error> {
         let (others, noun) = (documents::all(self.catalog, *kind), noun(*kind));
-        let in_arn = format!("/{name}/");
-        for other in others.iter().filter(|other| other.mentions(&in_arn)) {
-            if other.read()?.name == *name {
-                let message = format!("The {noun} {name} already exists. Choose another name.");
-                return Err(told("WAFDuplicateItemException", message));
-            }
+        if documents::by_name(self.catalog, *kind, name)?.is_some() {
+            let message = format!("The {noun} {name} already exists. Choose another name.");
+            return Err(told("WAFDuplicateItemException", message));
         }
         if others.len() >= MAX_RESOURCES {
             return Err(over_limit(format!(
@@ -77,6 +85,7 @@ impl Target<'_> {
 
     /// Replaces the whole definition, as at AWS.
     pub(super) async fn update(&self) -> Output {
+        let nodes = self.nodes().await;
         self.change(|| {
             // Addresses cannot invalidate a rule, so frequent updates of them need not conflict.
             let is_ip_set = self.kind() == Kind::IpSet;
@@ -87,8 +96,10 @@ impl Target<'_> {
                 definition
                     .extend(found.value.definition.get(name).map(|it| (name.into(), it.clone())));
             }
-            let changed = Resource { lock_token: new_token(), definition, ..found.value.clone() };
-            self.validate(&changed)?;
+            let edition = nodes.edition(found.value.edition);
+            let changed =
+                Resource { lock_token: new_token(), definition, edition, ..found.value.clone() };
+            self.validate(&changed, &nodes)?;
             if !is_ip_set {
                 self.validate_dependents(&changed)?;
             }

@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use super::documents::{self, in_rules};
+use super::documents;
 use super::kinds::wire_name;
 use super::{Output, Target};
-use turnpike_model::waf::{Kind, Resource};
-use turnpike_waf::Unenforced;
+use turnpike_model::json::without_nulls;
+use turnpike_model::waf::{Kind, Resource, lowercase_field_names};
+use turnpike_waf::{Unenforced, managed_uses};
 
 /// Returns a resource's summary, for a list or for the response to its creation.
 pub(super) fn summary(resource: &Resource) -> Value {
@@ -24,7 +25,10 @@ pub(super) fn summary(resource: &Resource) -> Value {
 /// Adds Turnpike's own member `UnenforcedRules` to a response, unless it would be empty.
 pub(super) fn with_unenforced(mut output: Value, rules: &[Unenforced]) -> Value {
     if !rules.is_empty() {
-        let shown = |it: &Unenforced| json!({"Rule": it.rule, "Feature": it.feature});
+        let shown = |it: &Unenforced| {
+            let counts = it.counts.then_some(true);
+            without_nulls(json!({"Rule": it.rule, "Feature": it.feature, "Counts": counts}))
+        };
         output["UnenforcedRules"] = rules.iter().map(shown).collect();
     }
     output
@@ -44,24 +48,32 @@ impl Target<'_> {
         if matches!(kind, Kind::IpSet | Kind::RegexPatternSet) {
             return Ok(json!({wire_name(*kind): shown}));
         }
+        lowercase_field_names(&mut shown["Rules"]);
         let namespace = format!("awswaf:{}:{kind}:{name}:", self.context.control.settings.account);
         // A definition that this release rejects must stay readable, so that it can be repaired.
-        let report =
-            turnpike_waf::describe(resource, &documents::referenced(self.catalog, resource)?);
+        let report = turnpike_waf::describe(
+            resource,
+            &documents::referenced(self.catalog, resource)?,
+            &self.state.activity.geo,
+        );
         let (capacity, unenforced) =
             report.map(|it| (it.capacity, it.unenforced)).unwrap_or_default();
         if *kind == Kind::WebAcl {
             (shown["Capacity"], shown["ManagedByFirewallManager"]) =
                 (capacity.into(), false.into());
         } else {
-            let added = in_rules(resource, "RuleLabels").into_iter().filter_map(Value::as_array);
+            let added = resource.find_all("RuleLabels").into_iter().filter_map(Value::as_array);
             let added = added.flatten().filter_map(|label| label["Name"].as_str());
             shown["AvailableLabels"] = labels(added.map(|label| format!("{namespace}{label}")));
-            let matched = in_rules(resource, "LabelMatchStatement").into_iter();
+            let matched = resource.find_all("LabelMatchStatement").into_iter();
             shown["ConsumedLabels"] =
                 labels(matched.filter_map(|it| Some(it["Key"].as_str()?.into())));
         }
         shown["LabelNamespace"] = namespace.into();
-        Ok(with_unenforced(json!({wire_name(*kind): shown}), &unenforced))
+        let mut output = json!({wire_name(*kind): shown});
+        for used in managed_uses(resource) {
+            output["ManagedVersions"][used.rule] = used.version.into();
+        }
+        Ok(with_unenforced(output, &unenforced))
     }
 }

@@ -1,34 +1,75 @@
 //! Reports where web ACLs are not enforced, for `turnpike doctor`.
 
 use futures_util::future::LocalBoxFuture;
-use serde_json::json;
+use serde_json::{Value, json};
 
-use super::{activity, associations, documents};
+use super::kinds::noun;
+use super::nodes::Nodes;
+use super::{State, activity, associations, documents};
 use turnpike_catalog::Catalog;
+use turnpike_control::Control;
 use turnpike_control::wire::{Answer, Error};
 use turnpike_model::waf::Kind;
 
-/// Lists each web ACL with its unenforced rules, and the members that ignore web ACLs.
-pub fn status(catalog: &Catalog) -> LocalBoxFuture<'_, Result<Answer, Error>> {
+/// Lists each web ACL with its unenforced rules, and what the members can evaluate.
+pub fn status(control: &Control) -> LocalBoxFuture<'_, Result<Answer, Error>> {
     Box::pin(async move {
+        let (catalog, state) =
+            (&control.catalog, control.state::<State>().ok_or_else(Error::internal)?);
         let (associations, mut shown) = (catalog.read(associations::all)?, Vec::new());
         for document in documents::all(catalog, Kind::WebAcl) {
             let web_acl = document.read()?;
-            let report =
-                turnpike_waf::describe(&web_acl, &documents::referenced(catalog, &web_acl)?);
+            let report = turnpike_waf::describe(
+                &web_acl,
+                &documents::referenced(catalog, &web_acl)?,
+                &state.activity.geo,
+            );
             let rules = report.iter().flat_map(|report| &report.unenforced);
-            let rules: Vec<_> =
-                rules.map(|it| json!({"rule": it.rule, "feature": it.feature})).collect();
+            let rules: Vec<_> = rules
+                .map(|it| json!({"rule": it.rule, "feature": it.feature, "counts": it.counts}))
+                .collect();
             let own = associations.iter().filter(|(it, _)| it.web_acl == web_acl.arn);
             shown.push(json!({
                 "name": web_acl.name,
                 "arn": web_acl.arn,
                 "stages": own.filter(|(_, stage)| stage.is_some()).count(),
                 "unenforced": rules,
+                "hasGeoMatch": report.as_ref().is_ok_and(|it| it.has_geo_match),
                 "error": report.err().map(|why| why.to_string()),
             }));
         }
-        let outdated = activity::outdated_nodes(catalog.cluster()).await;
-        Ok(Answer::json(200, json!({"webAcls": shown, "outdatedNodes": outdated})))
+        let cluster = catalog.cluster();
+        let (outdated, nodes) = tokio::join!(
+            activity::outdated_nodes(cluster),
+            Nodes::ask(cluster, &state.activity.geo)
+        );
+        let databases = nodes
+            .current
+            .iter()
+            .map(|(node, it)| json!({"node": node, "built": it.geo.built, "error": it.geo.error}));
+        let status = json!({
+            "webAcls": shown,
+            "outdatedNodes": outdated,
+            "outdatedPatterns": outdated_patterns(catalog)?,
+            "geoDatabases": Value::from_iter(databases),
+            "edition": nodes.edition(None),
+        });
+        Ok(Answer::json(200, status))
     })
+}
+
+/// Patterns may contain secrets, so they are only counted.
+fn outdated_patterns(catalog: &Catalog) -> Result<Vec<Value>, Error> {
+    let mut all = Vec::new();
+    for kind in [Kind::WebAcl, Kind::RuleGroup, Kind::RegexPatternSet] {
+        for document in documents::all(catalog, kind) {
+            let resource = document.read()?;
+            let count = turnpike_waf::outdated_patterns(&resource);
+            all.extend(
+                (count > 0)
+                    .then(|| json!({"type": noun(kind), "name": resource.name, "patterns": count})),
+            );
+        }
+    }
+    Ok(all)
 }

@@ -2,14 +2,17 @@
 
 use serde_json::{Map, Value, json};
 
-use super::documents::{self, in_rules};
+use super::documents;
 use super::errors::{invalid, over_limit, rejected};
 use super::kinds::noun;
+use super::nodes::Nodes;
 use super::{Output, Target, members, show};
 use turnpike_catalog::Document;
+use turnpike_control::NO_EFFECT;
 use turnpike_control::wire::Error;
+use turnpike_model::json::items;
 use turnpike_model::waf::{Kind, Resource};
-use turnpike_waf::{Report, Unenforced, check, describe};
+use turnpike_waf::{Report, Unenforced, check, has_foreign_pattern, managed_uses};
 
 /// Maximum size of a stored resource, in bytes. An IP set of 10,000 IPv6 blocks takes half of it.
 const MAX_SIZE: usize = 1 << 20;
@@ -30,10 +33,34 @@ fn check_size(resource: &Resource) -> Result<(), Error> {
 
 impl Target<'_> {
     /// Validates a resource against the current state of the resources that it references.
-    pub(super) fn validate(&self, resource: &Resource) -> Result<(), Error> {
+    pub(super) fn validate(&self, resource: &Resource, nodes: &Nodes) -> Result<(), Error> {
         check_size(resource)?;
         self.check_members()?;
-        self.check_enforced(resource, &self.report(resource)?.unenforced)
+        self.check_enforced(resource, &self.report(resource)?.unenforced, nodes)?;
+        self.check_harmless(resource)
+    }
+
+    fn check_harmless(&self, resource: &Resource) -> Result<(), Error> {
+        if resource.find_all("Statements").iter().any(|it| items(it).len() == 1) {
+            let message = "An AndStatement or an OrStatement needs at least two statements.";
+            self.context.tolerate("an AndStatement or OrStatement with one statement", || {
+                invalid(message)
+            })?;
+        }
+        if has_foreign_pattern(resource) {
+            let message = "A RegexString is invalid: expected the syntax of PCRE.";
+            self.context
+                .tolerate("a pattern that is valid in Rust but not in PCRE", || invalid(message))?;
+        }
+        for used in managed_uses(resource).iter().filter(|it| !it.unknown_overrides.is_empty()) {
+            self.context.control.warn(format!(
+                "{NO_EFFECT}the managed group of the rule {} has no rule {:.500}. \
+             DescribeManagedRuleGroup lists its rules.",
+                used.rule,
+                used.unknown_overrides.join(" or ")
+            ));
+        }
+        Ok(())
     }
 
     fn check_members(&self) -> Result<(), Error> {
@@ -54,8 +81,7 @@ impl Target<'_> {
                     false => Ok(documents::by_id(self.catalog, kind, id)?.map(|found| found.value)),
                 })?;
             let context = format!("The change would break the {} {}: ", noun(user.kind), user.name);
-            // An IP set changes no pattern.
-            let check = if changed.kind == Kind::IpSet { describe } else { check };
+
             check(&user, &referenced).map_err(|why| rejected(&context, &why))?;
         }
         Ok(())
@@ -66,6 +92,7 @@ impl Target<'_> {
         &self,
         owner: &Resource,
         rules: &[Unenforced],
+        nodes: &Nodes,
     ) -> Result<(), Error> {
         if rules.is_empty() || self.state.stores_unenforced {
             return Ok(());
@@ -74,22 +101,25 @@ impl Target<'_> {
             rules.iter().take(MAX_NAMED).map(|it| format!("{} uses {}", it.rule, it.feature));
         let more =
             (rules.len() > MAX_NAMED).then(|| format!("and {} more", rules.len() - MAX_NAMED));
+        let remedy = rules.iter().find_map(|it| nodes.remedy(&it.feature, it.counts));
         Err(invalid(format!(
-            "Turnpike cannot enforce these rules of the {} {}: {}. Remove them, or start the nodes \
+            "Turnpike cannot enforce these rules of the {} {}: {}. {} them, or start the nodes \
              with `--web-acl-unsupported store` to store them without enforcing them.",
             noun(owner.kind),
             owner.name,
-            named.chain(more).collect::<Vec<_>>().join(", ")
+            named.chain(more).collect::<Vec<_>>().join(", "),
+            remedy.map_or("Remove".to_owned(), |it| format!("{it} Otherwise, remove"))
         )))
     }
 
     /// The engine validates whole resources, so the rules are put in a web ACL that has every
     /// response body that they name.
-    pub(super) fn check_capacity(&self) -> Output {
-        let mut web_acl = Resource { definition: Map::new(), ..self.draft(Kind::WebAcl) };
+    pub(super) async fn check_capacity(&self) -> Output {
+        let edition = self.nodes().await.edition(None);
+        let mut web_acl = Resource { definition: Map::new(), edition, ..self.draft(Kind::WebAcl) };
         web_acl.definition.insert("Rules".into(), self.input.list::<Value>("Rules")?.into());
         let body = json!({"ContentType": "TEXT_PLAIN", "Content": "-"});
-        let keys = in_rules(&web_acl, "CustomResponseBodyKey").into_iter();
+        let keys = web_acl.find_all("CustomResponseBodyKey").into_iter();
         let bodies: Value = keys.filter_map(Value::as_str).map(|key| (key, body.clone())).collect();
         let visibility = json!({
             "MetricName": "capacity",
@@ -104,6 +134,7 @@ impl Target<'_> {
         check_size(&web_acl)?;
         self.check_members()?;
         let report = self.report(&web_acl)?;
+        self.check_harmless(&web_acl)?;
         Ok(show::with_unenforced(json!({"Capacity": report.capacity}), &report.unenforced))
     }
 }

@@ -20,7 +20,9 @@ use crate::message::{Peer, Refusal};
 use crate::stage::{SharedAcl, StageAcl};
 use turnpike_http::{Body, BodyError, Headers, Known, grpc};
 use turnpike_mapping::path::normalized;
-use turnpike_waf::{Action, Inspection, Request, Rule, Spellings, WebAcl, has_inserted_prefix};
+use turnpike_waf::{
+    Action, Inspection, Place, Request, Rule, Spellings, WebAcl, has_inserted_prefix,
+};
 
 /// Time after which an inspection on another thread starts no further test, and rejects the request.
 const MAX_INSPECTION: Duration = Duration::from_secs(5);
@@ -222,9 +224,16 @@ fn inspect(
         let names = [stage.api.as_str(), stage.name.as_str()];
         if let Some(weight) = of_stage.count(acl, index, names, request.now) {
             let rules = matched().map(|index| &acl.rules[index]);
-            let sample = sampled_request::new(stage, &request, &acl.rules[index], rules, weight);
+            let mut sample =
+                sampled_request::new(stage, &request, &acl.rules[index], rules, weight);
+            let geo = &shared.activity.geo;
+            sample.country = geo.is_loaded().then(|| geo.country(request.address));
+            sample.labels.extend(acl.geo_labels(&request, decided));
             shared.keep(&acl.rules[index], &sample);
         }
+    }
+    if !inspection.counted.is_empty() {
+        tally(located, shared, acl, &inspection.counted);
     }
     drop(path);
     outcome.decided("web ACL", |_| describe(of_stage, acl, &inspection.counted, decided));
@@ -248,6 +257,25 @@ fn inspect(
         outcome.context_mut().changed_head(&located.request);
     }
     Ok(true)
+}
+
+/// Counts matches by route. The request has not been routed yet, and a later rule may have blocked it.
+#[inline(never)]
+fn tally(located: &Located, shared: &SharedAcl, acl: &WebAcl, counted: &[usize]) {
+    let Located { request, stage, side, path, .. } = located;
+    let (verb, route) = match stage.deployed(*side).matching(path, trial::verb(stage, request)) {
+        _ if stage.base.routes.is_some() => ("", "$connect"),
+        Some(method) => match &method.route {
+            Some(route) => ("", &*route.key),
+            None => (method.verb.as_str(), &*method.resource_path),
+        },
+        None => ("", ""),
+    };
+    let (api, stage) = (stage.api.as_str(), stage.name.as_str());
+    for Rule { name, would_block, .. } in counted.iter().map(|index| &acl.rules[*index]) {
+        let place = Place { rule: name.as_str(), would_block: *would_block, api, stage, route };
+        shared.activity.tally.add(&shared.arn, verb, &place, request.arrived.as_secs());
+    }
 }
 
 /// The request as rules see it. `start` is the part of the body that has been read.

@@ -99,8 +99,16 @@ impl WebAcls {
         let resource = resource.and_then(|it| it.ok_or_else(|| "it does not exist".to_owned()));
         let compiled = resource.as_ref().map_err(String::clone).and_then(|resource| {
             let referenced = resource.gather(read).map_err(|error| error.to_string())?;
-            WebAcl::compile(resource, &referenced).map_err(|error| error.to_string())
+            WebAcl::compile(resource, &referenced, &self.activity.geo)
+                .map_err(|error| error.to_string())
         });
+        if !self.activity.geo.is_loaded() && compiled.as_ref().is_ok_and(WebAcl::has_geo_match) {
+            tracing::error!(
+                web_acl = id,
+                "a web ACL has a geo match, but this node knows no caller's country; \
+                 restart it with --geo-database"
+            );
+        }
         if let Err(error) = &compiled {
             tracing::error!(
                 web_acl = id, %error,

@@ -18,7 +18,7 @@ use crate::store::Store;
 use crate::template::{Secrets, items, text};
 use turnpike_catalog::{Edit, Key, Sealed, Stored, Witness, keys};
 use turnpike_control::wire::Error;
-use turnpike_control::{AWS_REJECTS, FOREIGN_PACKAGE};
+use turnpike_control::{AWS_REJECTS, FOREIGN_PACKAGE, NO_EFFECT};
 use turnpike_control::{Exempt, exempting};
 use turnpike_identity::sigv4::hex_sha256;
 use turnpike_model::id::ApiId;
@@ -265,7 +265,9 @@ impl<'a> Step<'a> {
                     let warnings =
                         response.headers.iter().filter(|it| it.0 == "x-turnpike-warning");
                     let (tolerated, others): (Vec<_>, Vec<_>) = warnings.partition(|it| {
-                        [AWS_REJECTS, FOREIGN_PACKAGE].iter().any(|start| it.1.starts_with(start))
+                        [AWS_REJECTS, FOREIGN_PACKAGE, NO_EFFECT]
+                            .iter()
+                            .any(|start| it.1.starts_with(start))
                     });
                     tolerated.into_iter().for_each(|(_, warning)| self.warn(warning));
                     if !others.is_empty() && collection == "deployments" {

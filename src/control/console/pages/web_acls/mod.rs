@@ -160,5 +160,6 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
 pub(super) async fn samples(visit: &Visit) -> Result<Page<'_>> {
     let (resource, mut page) = open(visit).await?;
     samples::add(&mut page, &resource.shown).await;
+    samples::add_counted(&mut page).await;
     Ok(page)
 }

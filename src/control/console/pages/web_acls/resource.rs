@@ -90,6 +90,8 @@ pub(super) struct Resource {
     pub(super) shown: Value,
     /// The rules that are stored but not enforced, each with its `Rule` and its `Feature`.
     pub(super) unenforced: Vec<Value>,
+    /// The version of each managed group, by the name of its rule.
+    pub(super) versions: Value,
     lock_token: String,
 }
 
@@ -106,6 +108,7 @@ impl Resource {
             kind,
             shown: take(&mut found, kind.member),
             unenforced: found.list("UnenforcedRules").to_vec(),
+            versions: take(&mut found, "ManagedVersions"),
             lock_token: found.text("LockToken"),
         }
     }
@@ -147,11 +150,12 @@ impl Resource {
         (!self.unenforced.is_empty()).then(|| html! {
             div.note.bad {
                 strong { "Unenforced rules. " }
-                "Turnpike skips these rules of the " (self.kind.noun) " "
+                "Turnpike does not enforce these rules of the " (self.kind.noun) " "
                 a href=(href) { (short(self.shown.str("Name"))) } ", so they protect nothing:"
                 ul { @for it in &self.unenforced {
                     li {
                         strong { (view::sentence(&it["Rule"])) } " uses " (short(it.str("Feature")))
+                        @if it["Counts"] == true { ". It counts now. Saving any change enforces it." }
                     }
                 } }
             }

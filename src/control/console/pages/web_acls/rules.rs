@@ -3,11 +3,17 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
+use turnpike_model::waf::Kind;
+
 use super::resource::{Resource, variant, visibility, with_variant};
 use crate::pages::prelude::*;
 
 /// The distance between the priorities of appended rules, which leaves room for others.
 const PRIORITY_STEP: f64 = 10.0;
+const OWN_PATTERNS: &str = "Managed rule groups have AWS's names and labels, but Turnpike's own \
+    patterns. They may block other requests than at AWS, so start with Count.";
+/// The choices for a rule that references a group.
+const OVERRIDES: &str = "Count|None=From the group";
 
 /// Adds the table of rules, in the order of their evaluation.
 pub(super) async fn add(page: &mut Page<'_>, resource: &Resource) {
@@ -22,13 +28,18 @@ pub(super) async fn add(page: &mut Page<'_>, resource: &Resource) {
             Some(action) => view::badge(action),
             None => html! { span.badge.bad { "Not enforced" } },
         }),
-        Act("Change action", "changeable", "action"),
+        Act("Change action", "name", "action"),
         Act("Remove", "name", "remove"),
     ];
     if let Some(rule) = rules.iter().find(|rule| rule["Name"] == visit.on()) {
         offer_for(page, resource, rule);
     }
-    let forms = vec![rate_limit(resource), ip_set_rule(visit, resource).await, as_json(resource)];
+    let mut forms = vec![rate_limit(resource), ip_set_rule(visit, resource).await];
+    forms.extend((resource.kind.kind == Kind::WebAcl).then(|| managed_group(resource)));
+    forms.push(as_json(resource));
+    if !resource.versions.is_null() {
+        page.parts.push(html! { div.note { (OWN_PATTERNS) } });
+    }
     let advice = "No rules. Add a rate limit or an IP set rule, or write any rule as JSON.";
     page.table("Rules", forms, &columns, &rows, advice);
 }
@@ -40,12 +51,12 @@ fn row(resource: &Resource, rule: &Value) -> Value {
         ("", "None") => "From the group",
         ("", other) | (other, _) => other,
     };
+    let version = resource.versions[rule.str("Name")].as_str().map(|it| format!(", {it}"));
     json!({
         "priority": rule["Priority"],
         "name": name,
-        "statement": summary(&rule["Statement"]),
+        "statement": summary(&rule["Statement"]) + &version.unwrap_or_default(),
         "action": is_enforced.then_some(shown),
-        "changeable": (!action.is_empty()).then_some(name),
     })
 }
 
@@ -85,16 +96,22 @@ fn offer_for(page: &mut Page<'_>, resource: &Resource, rule: &Value) {
     });
     page.offer(remove.confirm(rule.str("Name")));
     let name = rule["Name"].clone();
+    let member = action_member(&rule["Statement"]);
     let change = resource.form("action", "Change action", move |all, input| {
         let rules = all["Rules"].as_array_mut().into_iter().flatten();
         for rule in rules.filter(|it| it["Name"] == name) {
-            rule["Action"] = with_variant(&rule["Action"], input.str("Action"));
+            rule[member] = with_variant(&rule[member], input.str("Action"));
         }
         Ok(())
     });
     let about = "A new action starts without a custom response and without inserted headers.";
-    let action = action("Count|Block|Allow").preset(variant(&rule["Action"]));
+    let options = if member == "Action" { "Count|Block|Allow" } else { OVERRIDES };
+    let action = action(options).preset(variant(&rule[member]));
     page.offer(change.about(about).fields(vec![action]));
+}
+
+fn action_member(statement: &Value) -> &'static str {
+    if variant(statement).contains("RuleGroup") { "OverrideAction" } else { "Action" }
 }
 
 fn action(options: &str) -> Field {
@@ -112,11 +129,12 @@ fn addition(
     let taken = resource.shown.list("Rules").iter().map(|rule| rule.number("Priority"));
     let next = (taken.fold(0.0, f64::max) + PRIORITY_STEP) as u64;
     let form = resource.form(id, title, move |all, input| {
+        let statement = statement(&input);
         let rule = json!({
             "Name": input.str("Name"),
             "Priority": input["Priority"],
-            "Statement": statement(&input),
-            "Action": {input.str("Action"): {}},
+            "Statement": statement,
+            action_member(&statement): {input.str("Action"): {}},
             "VisibilityConfig": visibility(input.str("Name")),
         });
         all["Rules"] = [all.list("Rules"), &[rule]].concat().into();
@@ -159,6 +177,17 @@ async fn ip_set_rule(visit: &Visit, resource: &Resource) -> Form {
     let fields = vec![set.required(), action("Block|Count|Allow")];
     let statement = |input: &Value| json!({"IPSetReferenceStatement": {"ARN": input["ARN"]}});
     addition(resource, ("addresses", "Add IP set rule"), fields, statement)
+}
+
+fn managed_group(resource: &Resource) -> Form {
+    let groups = "Common=Core rule set|KnownBadInputs=Known bad inputs|SQLi=SQL databases|\
+                  AdminProtection=Admin protection";
+    let fields = vec![Choice.of("Group", "Group").among(groups), action(OVERRIDES)];
+    let form = addition(resource, ("managed", "Add managed rule group"), fields, |input| {
+        let name = format!("AWSManagedRules{}RuleSet", input.str("Group"));
+        json!({"ManagedRuleGroupStatement": {"VendorName": "AWS", "Name": name}})
+    });
+    form.about(OWN_PATTERNS)
 }
 
 fn as_json(resource: &Resource) -> Form {

@@ -31,6 +31,28 @@ pub(super) async fn add(page: &mut Page<'_>, web_acl: &Value) {
     page.part("Last three hours", Vec::new(), content);
 }
 
+/// Adds the matches of counting rules, by rule and route.
+pub(super) async fn add_counted(page: &mut Page<'_>) {
+    let visit = page.visit;
+    let call =
+        "turnpike GetCounted GET /_turnpike/web-acls/{Name}/counted | turnpike counted {Name}";
+    let columns = [
+        Text("Rule", "rule"),
+        Shown("Result", "wouldBlock", |it| {
+            view::badge(if *it == true { "Would block" } else { "Count" })
+        }),
+        Text("Route", "route"),
+        Figure("Requests", "requests"),
+        Id("API", "api"),
+        Text("Stage", "stage"),
+        Time("Last", "last"),
+    ];
+    let advice = "No counting rule has matched since the nodes started.";
+    let content =
+        visit.get(call).await.map(|it| view::table(visit, &columns, it.list("counted"), advice));
+    page.part("Counted requests", Vec::new(), content);
+}
+
 fn table(visit: &Visit, found: &Value) -> Markup {
     let mut rows = found.list("SampledRequests").to_vec();
     rows.sort_by(|one, other| other.number("Timestamp").total_cmp(&one.number("Timestamp")));

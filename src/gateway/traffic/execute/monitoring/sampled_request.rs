@@ -54,6 +54,7 @@ pub(in crate::execute) fn new<'r>(
         action: rule.action.name().to_owned(),
         rule_within_group: rule.name_within_group.clone(),
         client_ip: request.address.to_canonical().to_string(),
+        country: None,
         method: truncated(&String::from_utf8_lossy(request.method), MAX_TEXT),
         uri: truncated(&uri, MAX_TEXT),
         version: PROTOCOL.to_owned(),

@@ -16,7 +16,7 @@ use crate::template::{items, listed, members, text};
 use turnpike_control::wire::{Error, tag_list};
 use turnpike_model::json::take;
 use turnpike_model::rest::Strings;
-use turnpike_model::waf::Kind;
+use turnpike_model::waf::{Kind, lowercase_field_names};
 
 /// The scope that only exists outside the cluster.
 pub(super) const CLOUDFRONT: &str = "CLOUDFRONT";
@@ -209,7 +209,8 @@ async fn take_results(step: &Step<'_>) -> Result<(), Error> {
 
 /// The resource's current properties. One that has not drifted keeps the template's spelling.
 async fn actual(step: &Step<'_>) -> Result<Value, Error> {
-    let (found, declared) = (get(step).await?, definition(&step.properties)?);
+    let (found, mut declared) = (get(step).await?, definition(&step.properties)?);
+    lowercase_field_names(&mut declared);
     let property = |name: &str| match &found[noun(step)][name] {
         value if *value == declared[name] => step.properties[name].clone(),
         value => to_property(name, value),

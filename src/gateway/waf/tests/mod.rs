@@ -1,6 +1,10 @@
 //! Table-driven tests that evaluate rules against requests.
 
+mod detection;
+mod editions;
+
 use std::net::{IpAddr, Ipv4Addr};
+use std::sync::Arc;
 use std::time::Duration;
 
 use base64::Engine;
@@ -10,15 +14,26 @@ use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use serde_json::{Value, json};
 use turnpike_http::{Headers, Name};
-use turnpike_model::waf::{Kind, Referenced, Resource};
+use turnpike_model::waf::{Edition, Kind, Referenced, Resource};
 
 use crate::addresses::IpSet;
 use crate::{Inspection, Rates, Request, Spellings, WebAcl, check};
 
+const EDITION: Edition = Edition { signatures: 1, has_geo: false };
+
 fn resource(kind: Kind, name: &str, definition: Value) -> Resource {
     let Value::Object(definition) = definition else { panic!("not an object") };
     let (id, name, arn) = (name.to_owned(), name.to_owned(), arn(kind, name));
-    Resource { kind, id, name, arn, lock_token: String::new(), tags: [].into(), definition }
+    Resource {
+        kind,
+        id,
+        name,
+        arn,
+        lock_token: String::new(),
+        tags: [].into(),
+        definition,
+        edition: Some(EDITION),
+    }
 }
 
 fn arn(kind: Kind, name: &str) -> String {
@@ -143,7 +158,7 @@ fn matches_readings(acl: &WebAcl, rates: &Rates, request: &str, has_readings: bo
 }
 
 fn compiled(all: &[(Value, Value)]) -> WebAcl {
-    WebAcl::compile(&web_acl(all), &referenced()).expect("a valid web ACL")
+    WebAcl::compile(&web_acl(all), &referenced(), &Arc::default()).expect("a valid web ACL")
 }
 
 /// Checks each statement against the requests that it must match, and those that it must not.
@@ -453,7 +468,7 @@ fn unsupported_features_are_named_and_their_rules_are_skipped() {
         (managed, json!({"Action": null, "OverrideAction": {"None": {}}})),
         (not(geo), json!({"RuleLabels": [{"Name": "abroad"}]})),
         (
-            json!({"OrStatement": {"Statements": [path("/"), {"SqliMatchStatement": {}}]}}),
+            json!({"OrStatement": {"Statements": [path("/"), {"AsnMatchStatement": {}}]}}),
             Value::Null,
         ),
         (path("/"), json!({"Action": {"Captcha": {}}})),
@@ -467,12 +482,12 @@ fn unsupported_features_are_named_and_their_rules_are_skipped() {
     let expected = [
         "ManagedRuleGroupStatement Common",
         "GeoMatchStatement",
-        "SqliMatchStatement",
+        "AsnMatchStatement",
         "Captcha",
         "TextTransformation MD5",
         "FieldToMatch JA3Fingerprint",
         "the label abroad, which depends on an unenforced rule",
-        "the label awswaf:managed:, which only AWS adds",
+        "the label awswaf:managed:, which depends on an unenforced rule",
     ];
     assert_eq!(features, expected);
     assert_eq!(["/", "/a"].map(|it| matches(&acl, &Rates::default(), it)), ["", "r8"]);
@@ -484,7 +499,8 @@ fn a_stored_definition_that_the_control_plane_rejects_stays_in_force() {
         .map(|name| json!({"Name": name, "Value": "1"}));
     let response = json!({"ResponseCode": 429, "ResponseHeaders": headers, "Unknown": 1});
     let more = json!({"Action": {"Block": {"CustomResponse": response}}, "RuleLabels": 7});
-    let acl = WebAcl::compile(&web_acl(&[(path("/"), more)]), &referenced()).expect("a web ACL");
+    let acl = WebAcl::compile(&web_acl(&[(path("/"), more)]), &referenced(), &Arc::default())
+        .expect("a web ACL");
     let crate::Action::Block(Some(response)) = &acl.rules[0].action else { panic!("no response") };
     assert_eq!(response.headers().texts(), Some(vec![("Retry-After", "1")]));
 }

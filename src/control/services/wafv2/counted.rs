@@ -1,0 +1,63 @@
+//! Adds up the matches of a web ACL's `Count` rules on all nodes, for `turnpike counted`.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+
+use futures_util::future::LocalBoxFuture;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use turnpike_cluster::{Cluster, Message};
+
+use super::activity::RESPONSE_TIMEOUT;
+use super::{State, documents};
+use turnpike_control::Control;
+use turnpike_control::wire::{Answer, Error};
+use turnpike_model::waf::Kind;
+use turnpike_waf::{Counted, Tally};
+
+/// Requests a node's matches in the web ACL with this ARN. The reply is JSON.
+#[derive(Serialize, Deserialize)]
+struct GetCounted(String);
+
+impl Message for GetCounted {
+    const NAME: &'static str = "waf/counted/1";
+    type Reply = String;
+}
+
+pub(super) fn serve(cluster: &Cluster, tally: Arc<Tally>) {
+    cluster
+        .receive(move |_, GetCounted(arn)| std::future::ready(json!(tally.of(&arn)).to_string()));
+}
+
+/// Lists the matches in the web ACL with this name, the most frequent first.
+pub fn counted<'c>(
+    control: &'c Control,
+    name: &'c str,
+) -> LocalBoxFuture<'c, Result<Answer, Error>> {
+    Box::pin(async move {
+        let (cluster, state) =
+            (control.catalog.cluster(), control.state::<State>().ok_or_else(Error::internal)?);
+        let Some(web_acl) = documents::by_name(&control.catalog, Kind::WebAcl, name)? else {
+            return Err(Error::not_found(format!(
+                "No web ACL has the name {name:.128}. ListWebACLs lists the names."
+            )));
+        };
+        let mut rows = state.activity.tally.of(&web_acl.arn);
+        let replies = cluster
+            .ask_each(&cluster.other_ids(), &GetCounted(web_acl.arn), RESPONSE_TIMEOUT)
+            .await;
+        let replies = replies.read(|json| serde_json::from_str::<Vec<Counted>>(&json).ok());
+        let missing = replies.silent();
+        rows.extend(replies.into_values().flatten());
+        rows.sort_by(|one, other| one.place.cmp(&other.place));
+        rows.dedup_by(|next, kept| {
+            if next.place == kept.place {
+                (kept.requests, kept.last) =
+                    (kept.requests + next.requests, kept.last.max(next.last));
+            }
+            next.place == kept.place
+        });
+        rows.sort_by_key(|row| Reverse(row.requests));
+        Ok(Answer::json(200, json!({"counted": rows, "missingNodes": missing})))
+    })
+}

@@ -1,0 +1,79 @@
+//! Runs `cases.toml`, and checks the splitting of values.
+
+use std::collections::BTreeMap;
+
+use siphasher::sip::SipHasher13;
+
+use super::version::FILES;
+use super::{Values, Version, sql};
+use crate::effort::Effort;
+
+fn has(signature: &str, values: &Values) -> bool {
+    Version::numbered(Version::LATEST).signature(signature).matches(values, &Effort::default())
+}
+
+fn document(text: &[u8]) -> Values {
+    let mut values = Values::decoding();
+    values.add_document(text, false);
+    values
+}
+
+#[test]
+fn every_signature_decides_its_cases() {
+    let cases: BTreeMap<String, BTreeMap<String, Vec<String>>> =
+        toml::from_str(include_str!("cases.toml")).expect("cases");
+    for name in Version::numbered(Version::LATEST).signatures.keys() {
+        for (list, expected) in [("matches", true), ("passes", false)] {
+            for case in &cases[name][list] {
+                let mut values = Values::default();
+                values.add(case.as_bytes());
+                assert_eq!(has(name, &values), expected, "{name}: {case}");
+            }
+        }
+    }
+}
+
+#[test]
+fn released_versions_do_not_change() {
+    let digest = |file: &str| {
+        let lines = file.lines().map(str::trim).filter(|line| !line.starts_with('#'));
+        SipHasher13::new().hash(lines.collect::<String>().as_bytes())
+    };
+    assert_eq!(
+        FILES.map(digest),
+        [16917135652336141076],
+        "stored web ACLs use these files; add a version instead"
+    );
+}
+
+#[test]
+fn a_value_is_found_in_every_format() {
+    let wide: Vec<u8> = "\u{feff}[\"a'b\"]".encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let deep = format!("{}\"a'b\"", "[".repeat(10_000));
+    for body in [
+        &b"a'b"[..],
+        b"x=1&y=a%27b",
+        b"x=1&y=a%2527b",
+        b"x=%7B%22y%22:%22a%5Cu0027b%22%7D",
+        br#"{"x": [1, "\\", {"y": "a\u0027b"}]}"#,
+        br#"{"x": NaN, "a'b": 1}"#,
+        br#"{"x": "{\"y\": \"a'b\"}"}"#,
+        br#"{"truncated": "a'b"#,
+        b"\xef\xbb\xbf[\"a'b\"]",
+        b"<x><y>a&apos;b</y></x>",
+        b"<x><![CDATA[a'b]]></x>",
+        b"--x\r\nContent-Disposition: form-data; name=\"y\"\r\n\r\na'b\r\n--x--",
+        b"--x\nContent-Disposition: form-data; filename=\"a'b\"\n\ny\n--x--",
+        &wide,
+        deep.as_bytes(),
+    ] {
+        assert!(document(body).iter().any(|it| it == b"a'b"), "{}", body.escape_ascii());
+    }
+}
+
+#[test]
+fn the_faults_of_the_tokenizers_have_no_effect() {
+    assert!(has("xss", &document(b"<x \xff oncopy=a()>")));
+    assert_eq!(sql::with_short_words(&b"mod.".repeat(4000)).len(), 40);
+    assert!(has("sql", &document(format!("{} or 1=1", "1".repeat(4000)).as_bytes())));
+}
