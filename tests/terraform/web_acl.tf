@@ -110,6 +110,30 @@ resource "aws_wafv2_web_acl" "shop" {
     }
   }
   rule {
+    name     = "core"
+    priority = 20
+    override_action {
+      none {}
+    }
+    statement {
+      managed_rule_group_statement {
+        vendor_name = "AWS"
+        name        = "AWSManagedRulesCommonRuleSet"
+        rule_action_override {
+          name = "SizeRestrictions_BODY"
+          action_to_use {
+            count {}
+          }
+        }
+      }
+    }
+    visibility_config {
+      cloudwatch_metrics_enabled = false
+      metric_name                = "core"
+      sampled_requests_enabled   = false
+    }
+  }
+  rule {
     name     = "shared"
     priority = 2
     override_action {

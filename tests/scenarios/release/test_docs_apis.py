@@ -74,6 +74,16 @@ def test_an_api_is_protected_as_the_guide_shows(tmp_path, ports, backend):
     assert re.findall(r"HTTP/1.1 (\d{3})", output) == re.findall(r"# (\d{3})$", script, re.M)
 
 
+def test_managed_rules_count_before_they_block_as_the_guide_shows(tmp_path, ports, backend):
+    script = block("protect_api") + block("attacks_count") + block("attacks_review")
+    script += block("attacks_block")
+    with quickstart(tmp_path, ports):
+        output = run(replaced(script, ports | {"7002": backend.split(":")[1]}), tmp_path)
+    for rule in "sql/SQLi_QUERYARGUMENTS", "core/SizeRestrictions_BODY":
+        assert re.search(rf"{rule}\s+would block\s+\$default\s+1 ", output), output
+    assert re.findall(r"HTTP/1.1 (\d{3})", output) == re.findall(r"# (\d{3})$", script, re.M)
+
+
 def test_an_http_api_as_the_docs_make_it(tmp_path, ports, backend):
     with quickstart(tmp_path, ports):
         script = replaced(

@@ -1,9 +1,15 @@
 """Rules of web ACLs, and the stages that they protect."""
 
 import itertools
+import json
+import time
+
+from http_apis import HttpApi, url
 
 numbers = itertools.count()
 ALLOW, BLOCK, COUNT = {"Allow": {}}, {"Block": {}}, {"Count": {}}
+#: The `OverrideAction` that leaves a group its own actions.
+AS_IS = {"None": {}}
 BODIES = {"tea": {"ContentType": "TEXT_PLAIN", "Content": "No coffee"}}
 
 
@@ -21,6 +27,57 @@ def has(field, text, position="CONTAINS", **settings):
     return {"ByteMatchStatement": statement}
 
 
+def managed(group, **more):
+    name = f"AWSManagedRules{group}RuleSet"
+    return {"ManagedRuleGroupStatement": {"VendorName": "AWS", "Name": name, **more}}
+
+
+def listed(rules):
+    """Converts `{name: (statement, action)}` to the member `Rules`."""
+    return [
+        {
+            "Name": rule,
+            "Priority": priority,
+            "Statement": statement,
+            "OverrideAction" if "RuleGroup" in min(statement) else "Action": action,
+            "VisibilityConfig": visible(rule),
+        }
+        for priority, (rule, (statement, action)) in enumerate(rules.items())
+    ]
+
+
+def protected_api(nodes, backend, rules):
+    """Returns an HTTP API that passes on all requests, and its web ACL."""
+    api = HttpApi(nodes)
+    api.route("$default", url(f"http://{backend}/echo"))
+    return api, protect(nodes[0], f"/apis/{api.id}/stages/$default", rules)
+
+
+def update(node, acl, rules):
+    client = node.client("wafv2")
+    named = {"Name": acl["Name"], "Id": acl["Id"], "Scope": "REGIONAL"}
+    return client.update_web_acl(
+        **named,
+        LockToken=client.get_web_acl(**named)["LockToken"],
+        DefaultAction=ALLOW,
+        VisibilityConfig=visible("all"),
+        Rules=listed(rules),
+    )
+
+
+def samples(node, acl, rule):
+    window = {"StartTime": time.time() - 600, "EndTime": time.time() + 60}
+    return node.client("wafv2").get_sampled_requests(
+        WebAclArn=acl["ARN"], RuleMetricName=rule, Scope="REGIONAL", TimeWindow=window, MaxItems=100
+    )["SampledRequests"]
+
+
+def counted(node, acl):
+    """The output of `turnpike counted` as `{(rule, route, would block): requests}`."""
+    rows = json.loads(node.command("counted", acl["Name"], "--output", "json").stdout)["counted"]
+    return {(it["rule"], it["route"], it["wouldBlock"]): it["requests"] for it in rows}
+
+
 def protect(node, stage, rules, default=ALLOW):
     """Associates a new web ACL of `{name: (statement, action)}` with a stage's path in ARNs."""
     client, name = node.client("wafv2"), f"requests-{next(numbers)}"
@@ -30,16 +87,7 @@ def protect(node, stage, rules, default=ALLOW):
         DefaultAction=default,
         VisibilityConfig=visible(name),
         CustomResponseBodies=BODIES,
-        Rules=[
-            {
-                "Name": rule,
-                "Priority": priority,
-                "Statement": statement,
-                "Action": action,
-                "VisibilityConfig": visible(rule),
-            }
-            for priority, (rule, (statement, action)) in enumerate(rules.items())
-        ],
+        Rules=listed(rules),
     )["Summary"]
     client.associate_web_acl(WebACLArn=acl["ARN"], ResourceArn=stage_arn(stage))
     return acl
@@ -56,3 +104,9 @@ def matching(field, pattern, **settings):
         "TextTransformations": [{"Priority": 0, "Type": "NONE"}],
     }
     return {"RegexMatchStatement": statement}
+
+
+def doctor(node):
+    flags = ("--data", node.data, "--admin", node.address("admin"), "--output", "json")
+    findings = json.loads(node.command("doctor", "--bootstrap", *flags).stdout)["findings"]
+    return [f"{it['state']} {it['check']}: {it['message']}" for it in findings]

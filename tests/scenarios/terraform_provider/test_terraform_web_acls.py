@@ -10,6 +10,7 @@ def test_a_web_acl_applies_plans_empty_changes_in_place_and_destroys(tmp_path, o
     shop.apply()
     url = one.url(shop.outputs()["api"], "live", "/items")
     assert (fetch(url).status, fetch(url, headers={"User-Agent": "Scanner/1"}).status) == (200, 403)
+    assert fetch(f"{url}?file=../../a").status == 403
     shop.plans_nothing()
     changed = ("-var", "blocked=127.0.0.1/32")
     assert "0 added, 4 changed, 0 destroyed" in shop.apply(*changed)

@@ -9,6 +9,7 @@ import botocore.credentials
 import botocore.exceptions
 import pytest
 
+from acl_rules import doctor
 from conftest import KEY, SECRET, Node, eventually, fetch, nodes, plain, refused
 from identities import statement, user
 from releases import SECOND, needs_second
@@ -153,12 +154,6 @@ def raw(node, operation, members):
     return signed(node.admin + "/", keys, "POST", body, headers=headers, service="wafv2").json()
 
 
-def doctor(node):
-    flags = ("--data", node.data, "--admin", node.address("admin"), "--output", "json")
-    findings = json.loads(node.command("doctor", "--bootstrap", *flags).stdout)["findings"]
-    return [f"{it['state']} {it['check']}: {it['message']}" for it in findings]
-
-
 BLOCKS = [f"10.{number // 256}.{number % 256}.0/24" for number in range(10_000)]
 CHANGES = {
     "WebACL": {"Rules": [rule("a")], "TokenDomains": ["example.com"]},
@@ -296,7 +291,6 @@ def test_a_definition_that_is_too_deep_is_rejected_and_its_audit_event_is_readab
 
 def test_features_that_are_missing_have_empty_lists(waf):
     assert plain(waf.list_logging_configurations(Scope="REGIONAL")) == {"LoggingConfigurations": []}
-    assert waf.list_available_managed_rule_groups(Scope="REGIONAL")["ManagedRuleGroups"] == []
 
 
 @pytest.mark.parametrize("kind", ["REST", "HTTP", "WEBSOCKET"])
