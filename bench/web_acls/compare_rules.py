@@ -13,6 +13,10 @@ from traffic import ORDINARY, Request, Traffic, neutral
 
 PRODUCTS = {"turnpike": turnpike, "peer": peer}
 ROUND = 500
+# The peer inspects few values in path segments, so one row leaves them out.
+OUTSIDE_PATHS = "attacks, not paths"
+# Repetitions that keep the tokenizers busy without a match. The last one is quadratic in libinjection.
+EXPENSIVE = ("*/a=", "<a=", "a--", "a=&", "mod.")
 # The keys are the product and whether its rules are enabled.
 Servers = dict[tuple[str, bool], Server]
 
@@ -59,6 +63,22 @@ def cost(servers: Servers, requests: list[Request]) -> dict[str, float]:
     return result | {"addedRatio": round(added["turnpike"] / added["peer"], 4)}
 
 
+def growth(server: Server) -> dict[str, float]:
+    """Measures the CPU time for each byte of the most expensive body, at several sizes."""
+
+    def nanos_per_byte(unit: str, size: int) -> float:
+        request, before = neutral(ORDINARY), cpu_times(server)
+        body = unit * (size // len(unit)) + "=#'\"%41\n--"
+        request.post("application/x-www-form-urlencoded", body)
+        send(server, [request] * 20)
+        return (cpu_times(server) - before).total() // (20 * size)
+
+    return {
+        f"worstNanosPerByteAt{size}": max(nanos_per_byte(it, size) for it in EXPENSIVE)
+        for size in (1000, 2000, 4000, 8000)
+    }
+
+
 def tally(
     traffic: Traffic, requests: list[Request], statuses: dict[str, list[int]]
 ) -> dict[str, Counter[str]]:
@@ -66,8 +86,10 @@ def tally(
     rows = {kind: Counter(strings=len(it)) for kind, it in traffic.strings["attacks"].items()}
     for row, table in (("all attacks", "attacks"), (ORDINARY, ORDINARY)):
         rows[row] = Counter(strings=sum(map(len, traffic.strings[table].values())))
+    rows[OUTSIDE_PATHS] = Counter()
     for index, request in enumerate(requests):
-        for row in [ORDINARY] if request.kind == ORDINARY else [request.kind, "all attacks"]:
+        totals = ["all attacks"] + [OUTSIDE_PATHS] * (request.carrier not in ("path", "location"))
+        for row in [ORDINARY] if request.kind == ORDINARY else [request.kind, *totals]:
             rows[row]["requests"] += 1
             for name in PRODUCTS:
                 rows[row][f"{name}Blocked"] += statuses[name][index] == 403
@@ -103,6 +125,7 @@ def main() -> None:
             if given.show and ours != (200 if request.kind == ORDINARY else 403):
                 print(f"turnpike={ours} peer={theirs} {request}", file=sys.stderr)
         cpu = cost(servers, allowed) if allowed and not given.no_cost else {}
+        cpu |= growth(servers["turnpike", True]) if cpu else {}
     rows = tally(traffic, requests, statuses)
     if given.output == "json":
         print(json.dumps({"part": given.part, "classes": rows, "cost": cpu}))

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from acl_rules import ALLOW, stage_arn, visible
+from acl_rules import AS_IS, managed, protect
 from conftest import eventually, free_port, nodes
 from http_apis import HttpApi, url
 
@@ -81,31 +81,12 @@ def peer(backend: Server, rules: bool) -> contextlib.AbstractContextManager[Serv
     return nginx("proxy_pass http://mock;", settings)
 
 
-def managed_rule(priority: int, group: str) -> dict[str, object]:
-    statement = {"VendorName": "AWS", "Name": f"AWSManagedRules{group}RuleSet"}
-    return {
-        "Name": group,
-        "Priority": priority,
-        "Statement": {"ManagedRuleGroupStatement": statement},
-        "OverrideAction": {"None": {}},
-        "VisibilityConfig": visible(group),
-    }
-
-
 @contextlib.contextmanager
 def turnpike(backend: Server, rules: bool) -> Iterator[Server]:
     with tempfile.TemporaryDirectory() as directory, nodes(directory, 1) as [node]:
         api = HttpApi([node])
         api.route("$default", url(f"http://127.0.0.1:{backend.port}"))
         if rules:
-            client = node.client("wafv2")
-            acl = client.create_web_acl(
-                Name="managed",
-                Scope="REGIONAL",
-                DefaultAction=ALLOW,
-                VisibilityConfig=visible("managed"),
-                Rules=[managed_rule(*it) for it in enumerate(GROUPS)],
-            )["Summary"]
-            stage = stage_arn(f"/apis/{api.id}/stages/$default")
-            client.associate_web_acl(WebACLArn=acl["ARN"], ResourceArn=stage)
+            groups = {it: (managed(it), AS_IS) for it in GROUPS}
+            protect(node, f"/apis/{api.id}/stages/$default", groups)
         yield Server(node.process.pid, node.ports["gateway"], api.host)

@@ -26,6 +26,7 @@ class Request:
     target: str
     headers: dict[str, str]
     body: str = ""
+    carrier: str = ""
 
     def post(self, content_type: str, body: str) -> None:
         self.method, self.body = "POST", body
@@ -38,6 +39,7 @@ def load(name: str) -> dict[str, Any]:
 
 def place(request: Request, carrier: str, fields: dict[str, Any], strict: bool) -> Request:
     """Adds fields to a request. `strict` selects the encoding that escapes more characters."""
+    request.carrier = carrier
     first = str(next(iter(fields.values())))
     safe = "" if strict else "!$'()*/:@"
     encode = quote_plus if strict else quote
