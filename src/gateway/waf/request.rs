@@ -51,10 +51,9 @@ impl<'r> Request<'r> {
         self.arguments().filter(move |(given, _)| is_named(given)).map(|(_, value)| value)
     }
 
-    /// Whether the body is declared to be a form.
-    pub(crate) fn is_form(&self) -> bool {
-        let mut types = self.headers.all(Known::ContentType);
-        types.any(|it| it.as_bytes().windows(10).any(|it| it.eq_ignore_ascii_case(b"urlencoded")))
+    /// All values of `Content-Type`, because backends disagree on which one counts.
+    pub(crate) fn content_type(&self) -> Vec<u8> {
+        Vec::from_iter(self.headers.all(Known::ContentType).map(|it| it.as_bytes())).join(&b';')
     }
 
     /// Returns the names and values of the cookies.

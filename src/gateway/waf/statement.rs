@@ -138,17 +138,16 @@ impl Injection {
             if !space.effort.spend(self.weight * (text.len() + 1)) {
                 return false;
             }
-            let (text, mut values) = (self.steps.apply(text), Values::default());
+            let (mut pieces, mut values) = (Values::default(), Values::default());
             match &self.field {
-                Field::Path => values.add_path(&text),
-                Field::Query => values.add_document(&text, true),
-                Field::Body(_) => values.add_document(&text, request.is_form()),
-                Field::Header(name) if name.is("cookie") => {
-                    values.add(&text);
-                    values.add_pairs(&text, b';');
-                }
-                _ => values.add(&text),
+                Field::Path => pieces.add_path(text),
+                Field::Query => pieces.add_form(text),
+                Field::Body(_) => pieces.add_document(text, &request.content_type()),
+                Field::Header(name) if name.is("cookie") => pieces.add_pairs(text, b';'),
+                _ => pieces.add(text),
             }
+            // Decoding first would let an escaped quote or separator shift the values.
+            pieces.iter().for_each(|piece| values.add(&self.steps.apply(piece)));
             self.signatures.iter().any(|it| it.matches(&values, &space.effort))
         })
     }

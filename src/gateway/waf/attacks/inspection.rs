@@ -90,13 +90,9 @@ impl Part {
         let mut values = Values::decoding();
         self.each_text(request, |text| match self {
             Self::Path => values.add_path(text),
-            Self::Query => {
-                values.add_pairs(text, b'&');
-                let parts = text.split(|byte| *byte == b'&').filter(|it| it.contains(&b';'));
-                parts.for_each(|part| values.add_pairs(part, b';'));
-            }
+            Self::Query => values.add_form(text),
             Self::Cookies => values.add_pairs(text, b';'),
-            Self::Body => values.add_document(text, request.is_form()),
+            Self::Body => values.add_document(text, &request.content_type()),
             Self::Method | Self::Headers | Self::Host | Self::Agent => values.add(text),
         });
         values
