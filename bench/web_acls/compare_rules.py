@@ -15,7 +15,7 @@ PRODUCTS = {"turnpike": turnpike, "peer": peer}
 ROUND = 500
 # The peer inspects few values in path segments, so one row leaves them out.
 OUTSIDE_PATHS = "attacks, not paths"
-# Repetitions that keep the tokenizers busy without a match. The last one is quadratic in libinjection.
+# Repetitions that keep the tokenizers busy. The last one is quadratic in libinjection.
 EXPENSIVE = ("*/a=", "<a=", "a--", "a=&", "mod.")
 # The keys are the product and whether its rules are enabled.
 Servers = dict[tuple[str, bool], Server]

@@ -12,7 +12,8 @@ use turnpike_observe::clock::rfc3339;
 /// Show what a web ACL's counting rules have matched, by rule and route.
 ///
 /// Use it before you let a rule block. The result "would block" marks a blocking rule whose group is
-/// set to Count, or that is not enforced yet. Each node counts in memory, from its start.
+/// set to Count, or that is not enforced yet. An update of the web ACL resets the counts, and a
+/// node loses its counts when it restarts.
 #[derive(Args)]
 pub(super) struct Arguments {
     /// Name of the web ACL.

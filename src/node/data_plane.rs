@@ -59,8 +59,7 @@ pub(super) struct DataPlane {
 impl DataPlane {
     /// Returns when all stages are served that there are.
     pub(super) async fn start(
-        (config, options): (&Config, &Options),
-        geo: Arc<Geo>,
+        (config, options, geo): (&Config, &Options, Arc<Geo>),
         sockets: &Sockets,
         catalog: &Catalog,
         clock: &Clock,

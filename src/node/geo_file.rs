@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use super::Options;
 use turnpike_observe::tasks;
 use turnpike_waf::{Geo, GeoStatus};
 
@@ -38,9 +39,9 @@ pub fn inspect(path: &Path) -> GeoStatus {
 }
 
 /// Loads the file, and follows it for as long as the result is in use.
-pub(super) fn load(path: Option<&Path>) -> Result<Arc<Geo>, String> {
+pub(super) fn load(options: &Options) -> Result<Arc<Geo>, String> {
     let geo = Arc::<Geo>::default();
-    if let Some(path) = path {
+    if let Some(path) = &options.geo_database {
         let seen = stamp(path);
         geo.replace(read(path)).map_err(|error| format!("{}: {error}", path.display()))?;
         tasks::spawn(follow(Arc::downgrade(&geo), path.to_owned(), seen));

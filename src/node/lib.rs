@@ -184,12 +184,10 @@ impl Node {
     async fn assemble(config: Config, options: Options) -> Result<Self, Error> {
         let (recorder, ports) = (Recorder::install()?, listeners::bind(&config, &options)?);
         let (clock, admin) = (Clock::system(), ports.admin_address()?);
-        let geo = geo_file::load(options.geo_database.as_deref()).map_err(Error::GeoDatabase)?;
+        let setup = (&config, &options, geo_file::load(&options).map_err(Error::GeoDatabase)?);
         let (cluster, catalog, reporter, _reports) = join(&config, &options).await?;
         let (encryption, root, iam) = secrets(&config, &cluster, &catalog, &clock).await?;
-        let plane =
-            DataPlane::start((&config, &options), geo, &ports, &catalog, &clock, &iam, &recorder)
-                .await?;
+        let plane = DataPlane::start(setup, &ports, &catalog, &clock, &iam, &recorder).await?;
         let (settings, owner) = (settings(&config, &options, &root, &ports)?, owner(&config));
         let reach = reach((&config, &settings), &catalog, &clock, &plane, &iam, &ports)?;
         let control = control(catalog, &clock, iam, &reach, &plane, settings);

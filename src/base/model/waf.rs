@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
 use crate::id::{ApiId, StageName};
 use crate::json::children;
@@ -42,11 +42,17 @@ pub struct Resource {
     /// The other members, such as `Rules` or `Addresses`, in WAFv2's wire format. Tools compare
     /// them with what they sent, including statements that Turnpike does not evaluate.
     pub definition: Map<String, Value>,
-    /// `None` if it was last saved while the cluster had a node of 0.3.0. Its patterns then have the
-    /// syntax of the crate `regex`, and the rules that this release skipped only count.
+    /// If the last update changed the edition: the digest of the definition that it replaced, and that
+    /// definition's edition. A stack's rollback restores it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub edition: Option<Edition>,
+    pub replaced: Option<(String, Option<Edition>)>,
 }
+
+/// The member of a definition, and of some responses, that holds an [`Edition`]. Release 0.3.0 keeps
+/// it there when it changes tags, and drops it when it replaces the definition.
+pub const EDITION: &str = "TurnpikeEdition";
+/// The header with which a stack marks an update as a rollback.
+pub const ROLLBACK: &str = "x-turnpike-rollback";
 
 /// What the cluster could evaluate when a definition was saved. It fixes the definition's meaning,
 /// so that neither a new release nor a new flag changes which requests are blocked.
@@ -97,6 +103,20 @@ pub fn lowercase_field_names(value: &mut Value) {
 }
 
 impl Resource {
+    /// `None` if it was last saved while the cluster had a node of 0.3.0. Its patterns then have the
+    /// syntax of the crate `regex`, and the rules that this release skipped only count.
+    pub fn edition(&self) -> Option<Edition> {
+        Edition::deserialize(self.definition.get(EDITION)?).ok()
+    }
+
+    /// The same resource with another edition.
+    #[must_use]
+    pub fn with_edition(mut self, edition: Option<Edition>) -> Self {
+        self.definition.shift_remove(EDITION);
+        self.definition.extend(edition.map(|it| (EDITION.to_owned(), json!(it))));
+        self
+    }
+
     /// The values of all members with this name in the rules or the patterns, at any depth.
     pub fn find_all(&self, name: &str) -> Vec<&Value> {
         let lists = ["Rules", "RegularExpressionList"].map(|it| self.definition.get(it));

@@ -32,6 +32,15 @@ pub(super) fn check(status: &Value) -> Vec<Finding> {
             "review the patterns, and update the resource (docs/web-acls.md#patterns)",
         )
     }));
+    if web_acls.iter().any(|web_acl| web_acl["stages"] != 0 && !web_acl["edition"].is_null()) {
+        findings.extend(items(&status["earlierNodes"]).iter().map(|node| {
+            Finding::warning(
+                "web ACLs",
+                format!("node {node} runs a release before 0.4.0, which cannot evaluate all rules"),
+                "upgrade the node, or send no requests to it",
+            )
+        }));
+    }
     let is_needed = web_acls.iter().any(|web_acl| web_acl["hasGeoMatch"] == true);
     let databases = items(&status["geoDatabases"]).iter();
     findings.extend(
@@ -78,9 +87,9 @@ fn of_web_acl(web_acl: &Value) -> Vec<Finding> {
     let finding = |it: &Value| {
         let (rule, feature) = (text(&it["rule"]), text(&it["feature"]));
         let (state, advice) = if it["counts"] == true {
-            ("only counts", "review `turnpike counted`, then update the web ACL or rule group")
+            ("only counts", "review `turnpike counted`, then update the resource that has the rule")
         } else if feature.contains("GeoMatchStatement") {
-            ("is not enforced", "start all nodes with --geo-database, then update the web ACL")
+            ("is not enforced", "start all nodes with --geo-database, then save the rule again")
         } else {
             ("is not enforced", "replace the rule, or enforce it in front of the cluster")
         };

@@ -318,9 +318,10 @@ pub(crate) struct Arguments {
     #[arg(long, help_heading = AUTHORIZATION, env = "TURNPIKE_WEB_ACL_UNSUPPORTED",
         value_name = "ACTION", default_value = "reject", value_parser = ["reject", "store"])]
     pub(crate) web_acl_unsupported: String,
-    /// Country or city database in MaxMind's format (.mmdb), for the geo matches of web ACLs.
+    /// Country or city database for the geo matches of web ACLs.
     ///
-    /// Every node needs a copy. The node loads the file again when it changes.
+    /// The file has MaxMind's format (.mmdb), and every node needs a copy.
+    /// The node loads the file again when it changes.
     #[arg(long, help_heading = AUTHORIZATION, env = "TURNPIKE_GEO_DATABASE", value_name = "FILE")]
     pub(crate) geo_database: Option<PathBuf>,
     /// Network whose callers can reach private APIs.

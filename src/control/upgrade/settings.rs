@@ -37,7 +37,8 @@ const PATTERNS: Rule<'_> = notice(
 const WEB_ACLS: Rule<'_> = notice(
     "web-acl-rules",
     "The next update of this resource enforces its managed groups, and its SQL injection, XSS and geo \
-     rules. Until then, they only count. That update also gives its patterns PCRE's meaning.",
+     rules. Until then, they only count. That update also gives its patterns PCRE's meaning, and \
+     fails if one is unsupported, or if a rule group lacks the capacity for these rules.",
     "Before you update it, review `turnpike counted` and `turnpike doctor`.",
 );
 /// The members to which [`WEB_ACLS`] applies.

@@ -10,7 +10,8 @@ use crate::definition::{Invalid, invalid};
 use crate::geo::Geo;
 use crate::pattern::Pattern;
 use crate::rates::RateRule;
-use crate::rules::{Rules, Unenforced, member};
+use crate::rule::Unenforced;
+use crate::rules::{Rules, member};
 use crate::statement::Statement;
 use crate::web_acl::WebAcl;
 

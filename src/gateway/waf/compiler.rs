@@ -19,6 +19,7 @@ use crate::geo::{Geo, Locator};
 use crate::labels::Labels;
 use crate::pattern::Pattern;
 use crate::rates::RateRule;
+use crate::rule::Unenforced;
 use crate::statement::{Injection, Rate, Statement, Text};
 use crate::text_test::TextTest;
 use crate::transform::Transformations;
@@ -41,6 +42,8 @@ pub(crate) struct Compiler<'c> {
     pub(crate) is_pcre: bool,
     /// The addresses that the current rule's geo matches look up.
     pub(crate) locators: Vec<Locator>,
+    /// The rules of the current managed group whose overrides are unsupported, with their labels.
+    pub(crate) skipped: Vec<(Unenforced, Vec<String>)>,
     pub(crate) labels: Labels,
     /// The capacity so far, in AWS's web ACL capacity units.
     capacity: u64,
@@ -64,6 +67,7 @@ impl<'c> Compiler<'c> {
             edition: None,
             is_pcre: false,
             locators: Vec::new(),
+            skipped: Vec::new(),
             labels: Labels::default(),
             capacity: 0,
             ip_sets,

@@ -146,8 +146,12 @@ impl Labels {
     ) -> Result<Selection, Problem> {
         check_available(key, edition)?;
         let is_geo = may_be_geo(key) && edition.is_some_and(|it| it.has_geo);
-        let locators =
-            Vec::from_iter(self.locators.iter().filter(|_| is_geo).map(|it| it.1.clone()));
+        let other_source =
+            |it: &Locator| if it.header.is_some() { "clientip:" } else { "forwardedip:" };
+        let locators = self.locators.iter().map(|(_, locator)| locator);
+        let locators = Vec::from_iter(
+            locators.filter(|it| is_geo && !key.contains(other_source(it))).cloned(),
+        );
         // A skipped managed group would add labels in these namespaces too.
         let is_broad = key.starts_with(MANAGED) && key.matches(':').count() < 4;
         let found = self.added.iter().filter(|(label, _)| label.contains(key) && fits(label, key));

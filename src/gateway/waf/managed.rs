@@ -9,7 +9,7 @@ use crate::action::Action;
 use crate::attacks::{ManagedGroup, Version};
 use crate::compiler::Compiler;
 use crate::definition::{Problem, invalid, items, text, unsupported};
-use crate::rule::{Reference, Rule};
+use crate::rule::{Reference, Rule, Unenforced};
 use crate::statement::Statement;
 
 fn find(
@@ -44,10 +44,17 @@ pub(crate) fn compile(
     for own in &group.rules {
         let name = format!("{}/{}", text(rule, "Name")?, own.name);
         let check = Statement::Managed(version.check(own), Arc::clone(&scope));
-        let action = reference.action_for(&own.name).unwrap_or(Ok(Action::Block(None)))?;
+        let labels = vec![format!("{}{}", group.namespace, own.label)];
+        let action = match reference.action_for(&own.name) {
+            Some(Err(Problem::Unsupported(feature))) => {
+                compiler.skipped.push((Unenforced { rule: name, feature, counts: false }, labels));
+                continue;
+            }
+            action => action.unwrap_or(Ok(Action::Block(None)))?,
+        };
         rules.push(Rule {
             name_within_group: Some(format!("AWS#{}#{}", text(statement, "Name")?, own.name)),
-            labels: vec![format!("{}{}", group.namespace, own.label)],
+            labels,
             ..Rule::new(name, check, action, &[&rule["VisibilityConfig"]])
         });
     }
@@ -72,7 +79,7 @@ pub fn managed_uses(resource: &Resource) -> Vec<ManagedUse<'_>> {
     let rules = resource.definition.get("Rules").map_or(&[][..], items).iter();
     let uses = rules.filter_map(|rule| {
         let statement = rule["Statement"].get("ManagedRuleGroupStatement")?;
-        let (version, group) = find(statement, resource.edition).ok()?;
+        let (version, group) = find(statement, resource.edition()).ok()?;
         let lists = ["RuleActionOverrides", "ExcludedRules"].map(|list| items(&statement[list]));
         let names = lists.into_iter().flatten().filter_map(|it| it["Name"].as_str());
         let unknown_overrides =

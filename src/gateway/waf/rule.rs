@@ -6,6 +6,17 @@ use crate::action::Action;
 use crate::definition::{Invalid, Problem, choice, invalid, items};
 use crate::statement::Statement;
 
+/// A rule that Turnpike could not evaluate when it was saved.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Unenforced {
+    /// The rule's name; `{rule}/{rule in the group}` for a rule of a rule group.
+    pub rule: String,
+    /// The first feature of the rule that is not supported.
+    pub feature: String,
+    /// Whether it can be evaluated now. It then counts its matches instead of being skipped.
+    pub counts: bool,
+}
+
 /// The metric and sampling settings of a `VisibilityConfig`.
 #[derive(Clone)]
 pub struct Visibility {

@@ -13,22 +13,11 @@ use crate::definition::{Invalid, Problem, by_priority, invalid, items, text};
 use crate::geo::Geo;
 use crate::labels::Labels;
 use crate::managed;
-use crate::rule::{Reference, Rule};
+use crate::rule::{Reference, Rule, Unenforced};
 use crate::statement::Statement;
 
 /// The name of the rule that applies the default action, as in AWS's metrics.
 const DEFAULT_RULE: &str = "Default_Action";
-
-/// A rule that Turnpike could not evaluate when it was saved.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Unenforced {
-    /// The rule's name; `{rule}/{rule in the group}` for a rule of a rule group.
-    pub rule: String,
-    /// The first feature of the rule that is not supported.
-    pub feature: String,
-    /// Whether it can be evaluated now. It then counts its matches instead of being skipped.
-    pub counts: bool,
-}
 
 /// The rules of a web ACL or a rule group, in the order in which they run.
 pub(crate) struct Rules<'c> {
@@ -119,7 +108,7 @@ impl<'c> Rules<'c> {
         self.compiler.charge(labels.len() as u64 / 5)?;
         let identity = format!("{} {name}", self.root.id);
         let compile = |compiler: &mut Compiler<'_>| {
-            (compiler.is_pcre, compiler.locators) = (owner.edition.is_some(), Vec::new());
+            (compiler.is_pcre, compiler.locators) = (owner.edition().is_some(), Vec::new());
             if let Some(reference) = reference_in(rule, owner, "ManagedRuleGroupStatement") {
                 return managed::compile(compiler, reference);
             }
@@ -134,7 +123,7 @@ impl<'c> Rules<'c> {
                 ..Rule::new(name.clone(), statement, action(rule, owner, reference)?, &configs)
             }])
         };
-        self.compiler.edition = owner.edition.or(self.root.edition);
+        self.compiler.edition = owner.edition();
         match compile(&mut self.compiler) {
             Ok(rules) => self.enforce(rules)?,
             Err(Problem::Unsupported(feature)) => {
@@ -156,6 +145,11 @@ impl<'c> Rules<'c> {
         self.compiler.labels.add(first, rules.iter().map(|it| &*it.labels), locators)?;
         // The limits of rules that only count must not invalidate the web ACL.
         _ = self.trial.labels.add(first, rules.iter().map(|it| &*it.labels), locators);
+        for (rule, labels) in self.compiler.skipped.drain(..) {
+            self.compiler.labels.add_unenforced(&labels);
+            self.trial.labels.add_unenforced(&labels);
+            self.unenforced.push(rule);
+        }
         self.enforced.extend(rules);
         Ok(())
     }

@@ -52,7 +52,8 @@ struct Row {
 }
 
 impl Tally {
-    /// Counts a match in the web ACL with this ARN. `verb` precedes the route unless it is empty.
+    /// Counts a match in the web ACL with this lock token, so that an update starts from zero.
+    /// `verb` precedes the route unless it is empty.
     pub fn add(&self, web_acl: &str, verb: &str, place: &Place<&str>, seconds: u64) {
         let count = |row: &Row| {
             row.requests.fetch_add(1, Relaxed);
@@ -83,7 +84,7 @@ impl Tally {
         }));
     }
 
-    /// The matches in the web ACL with this ARN.
+    /// The matches in the web ACL with this lock token.
     pub fn of(&self, web_acl: &str) -> Vec<Counted> {
         let counted = |row: &Row| Counted {
             place: row.place.clone(),

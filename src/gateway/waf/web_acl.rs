@@ -12,8 +12,8 @@ use crate::field::Workspace;
 use crate::geo::{Geo, Locator};
 use crate::rates::Rates;
 use crate::request::Request;
-use crate::rule::Rule;
-use crate::rules::{Rules, Unenforced, member};
+use crate::rule::{Rule, Unenforced};
+use crate::rules::{Rules, member};
 use crate::statement::{Readings, Statement, Subject};
 
 /// The number of bytes of a body that rules inspect, unless `AssociationConfig` sets it.
@@ -27,6 +27,8 @@ pub struct WebAcl {
     pub unenforced: Vec<Unenforced>,
     /// The number of bytes of a body that rules inspect.
     pub body_limit: usize,
+    /// Identifies this state of the definition.
+    pub lock_token: String,
     pub(crate) capacity: u64,
     /// The number of rules before the first one that reads the body.
     head_rules: usize,
@@ -89,6 +91,7 @@ impl WebAcl {
             rules,
             unenforced,
             body_limit: body_limit(resource)?,
+            lock_token: resource.lock_token.clone(),
             capacity: compiler.capacity(),
             locators: trial.labels.locators,
         })

@@ -17,7 +17,7 @@ use turnpike_model::migration::{REHEARSAL_ELSEWHERE, REHEARSAL_ENDED};
 use turnpike_upgrade::members::require_upgraded;
 
 /// The admin routes that a migration uses. They change only documents.
-const ROUTES: [&str; 5] = ["behavior", "documents", "migrations", "truststores", "web-acls"];
+const ROUTES: [&str; 4] = ["behavior", "documents", "migrations", "truststores"];
 
 /// Starts a rehearsal on this node.
 pub(super) async fn begin(context: &Context) -> Result<Answer, Error> {

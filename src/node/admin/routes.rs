@@ -136,8 +136,8 @@ pub(super) const ROUTES: &[Route] = &[
         Live(|it| Box::pin(async { Ok(activity::answer(&it.shared.metrics).await) }))),
     Signed(Get, "/_turnpike/web-acls", Service("wafv2:GetWebACL"),
         Buffered(|it| Box::pin(async { wafv2::status(&it.shared.control).await }))),
-    Signed(Get, "/_turnpike/web-acls/{name}/counted", Service("wafv2:GetSampledRequests"),
-        Buffered(|it| Box::pin(async { wafv2::counted(&it.shared.control, it.name("name")).await }))),
+    Signed(Get, "/_turnpike/web-acls/{name}/counted", Delegated,
+        Buffered(|it| wafv2::counted(&it.shared.control, &it.caller, it.name("name")))),
     Signed(Get, "/_turnpike/backends", Service("elasticloadbalancing:DescribeTargetHealth"),
         Buffered(|it| Box::pin(async {
             let Shared { cluster, reach, directory, .. } = it.shared.get_ref();

@@ -23,6 +23,7 @@ from acl_rules import (
 )
 from conftest import AS_AT_AWS, BINARY, fetch, nodes, refused, serve
 from http_apis import url
+from identities import statement, user
 from migrations import migrate
 from releases import PREVIOUS, needs_previous
 
@@ -41,7 +42,20 @@ def test_a_group_counts_by_route_on_all_nodes_and_then_blocks(three, backend):
     assert sample["Labels"] == [{"Name": "awswaf:managed:aws:sql-database:SQLi_QueryArguments"}]
     update(three[0], acl, {"sql": (managed("SQLi"), AS_IS)})
     assert [api.ask(f"GET {path}").status for path in paths] == [403] * 4 + [200]
+    assert counted(three[0], acl) == {}
     assert "No web ACL has the name none" in three[0].command("counted", "none").stderr
+
+
+def test_counts_need_the_permission_for_their_web_acl(one, backend):
+    mine, other = (protected_api([one], backend, {})[1] for _ in range(2))
+    allowed = statement("wafv2:GetSampledRequests", mine["ARN"])
+    with user(one.client("iam"), "counting", allowed) as keys:
+        signer = {
+            "TURNPIKE_ROOT_ACCESS_KEY_ID": keys["key"],
+            "TURNPIKE_ROOT_SECRET_ACCESS_KEY": keys["secret"],
+        }
+        assert one.command("counted", mine["Name"], **signer).returncode == 0
+        assert "not authorized" in one.command("counted", other["Name"], **signer).stderr
 
 
 def test_long_and_compressed_bodies_of_a_rest_api_are_inspected(one, backend):
@@ -70,12 +84,12 @@ def test_groups_are_listed_and_described(one):
     ]
     missing = lambda: waf.describe_managed_rule_group(**named, VersionName="a")
     refused(missing, "WAFNonexistentItemException", 400)
-    for statement, message in [
+    for match, message in [
         (managed("BotControl"), "uses ManagedRuleGroupStatement AWSManagedRulesBotControlRuleSet"),
         (managed("Common", Version="Turnpike_0"), "omit it, or use Turnpike_1"),
     ]:
         with pytest.raises(ClientError, match=message):
-            protect(one, "", {"r": (statement, AS_IS)})
+            protect(one, "", {"r": (match, AS_IS)})
 
 
 def test_a_stack_warns_of_unknown_overrides_and_does_not_drift(one):
@@ -102,29 +116,45 @@ def test_what_only_aws_rejects_gets_a_warning(tmp_path, one):
                 protect(strict, "", rules)
 
 
+def storing(_):
+    return {"binary": PREVIOUS, "environment": {"TURNPIKE_WEB_ACL_UNSUPPORTED": "store"}}
+
+
+def restart(node, binary=BINARY):
+    node.stop()
+    node.binary = binary
+    node.start().wait_ready()
+
+
+@needs_previous
+def test_a_rollback_does_not_enforce_rules_that_only_counted(tmp_path):
+    old = {"sql": (managed("SQLi"), AS_IS), "rust": (matching("Body", "ab++"), BLOCK)}
+    template = lambda rules, **more: {"Resources": {"Acl": stacks.web_acl(*listed(rules)), **more}}
+    with nodes(tmp_path, 1, storing) as (node,):
+        stack = stacks.Stack(node).create(template(old))
+        restart(node)
+        for rules in {"sql": (managed("SQLi"), COUNT)}, {"rust": old["rust"]}:
+            stack.update(template(rules, Bad=stacks.failing("Acl")), "UPDATE_ROLLBACK_COMPLETE")
+            assert "the rule sql only counts" in str(doctor(node))
+
+
 @needs_previous
 def test_an_upgrade_changes_nothing_until_the_web_acl_is_updated(tmp_path, backend):
-    place = lambda _: {"binary": PREVIOUS, "environment": {"TURNPIKE_WEB_ACL_UNSUPPORTED": "store"}}
     rules = {"sql": (managed("SQLi"), AS_IS), "shell": (matching("QueryString", "[;&&|]"), BLOCK)}
 
-    def upgrade(node):
-        node.stop()
-        node.binary = BINARY
-        node.start().wait_ready()
-
-    with nodes(tmp_path, 2, place) as both:
+    with nodes(tmp_path, 2, storing) as both:
         api, acl = protected_api(both, backend, rules)
         statuses = lambda: {
             api.ask(f"GET /{it}").status for it in (INJECTION, "?a;b") for _ in both
         }
         assert "only count" in both[0].command("upgrade", "check").stdout
-        upgrade(both[0])
+        restart(both[0])
         update(both[0], acl, rules)
         assert statuses() == {200}
         # The old node could not compile it, and would fail all requests.
         with pytest.raises(ClientError, match="invalid"):
             update(both[0], acl, {"r": (matching("Body", "{{.*}}"), BLOCK)})
-        upgrade(both[1])
+        restart(both[1])
         assert statuses() == {200} and counted(both[0], acl) == {(SQL, "$default", True): 3}
         findings = "\n".join(doctor(both[0]))
         assert "the rule sql only counts" in findings and "1 of its patterns" in findings
@@ -132,5 +162,13 @@ def test_an_upgrade_changes_nothing_until_the_web_acl_is_updated(tmp_path, backe
         with nodes(tmp_path / "target", 1) as (target,):
             result = migrate(both[0].admin, target, check=False)
             assert result.findings("sql is not enforced at the source")
+            assert result.findings("had Rust's syntax")
         update(both[1], acl, rules)
         assert statuses() == {403} and "ok web ACLs: all rules are enforced" in doctor(both[0])
+        restart(both[1], PREVIOUS)
+        assert "node 2 runs a release before 0.4.0" in str(doctor(both[0]))
+        both[1].client("wafv2").tag_resource(
+            ResourceARN=acl["ARN"], Tags=[{"Key": "a", "Value": ""}]
+        )
+        restart(both[1])
+        assert statuses() == {403}

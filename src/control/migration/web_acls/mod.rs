@@ -15,10 +15,10 @@ use crate::members::{Members, without};
 use crate::paging::{joined, pages};
 use crate::report::Level;
 use crate::run::Run;
-use crate::side::{GATEWAY, Rejected, Side, found};
+use crate::side::{Rejected, Side, found};
 use crate::tags::remove_system_tags;
 use turnpike_model::json::{items, members, take, text, without_nulls};
-use turnpike_model::waf::{Edition, Kind, Referenced, lowercase_field_names};
+use turnpike_model::waf::{EDITION, Edition, Kind, Referenced, lowercase_field_names};
 use turnpike_waf::Version;
 
 const SCOPE: &str = "REGIONAL";
@@ -108,24 +108,22 @@ pub(crate) async fn copy(run: &Run<'_>, references: &BTreeSet<String>) -> Result
     if all.is_empty() {
         return Ok(());
     }
-    let mut done = Done { edition: edition(run.target).await?, ..Done::default() };
+    let edition =
+        match call(run.target, "ListAvailableManagedRuleGroups", json!({"Scope": SCOPE})).await {
+            Ok(mut listed) => serde_json::from_value(take(&mut listed, EDITION))?,
+            // A user who may not ask gets the rules that need no setup.
+            Err(error) if error.is::<Rejected>() => {
+                Some(Edition { signatures: Version::LATEST, has_geo: false })
+            }
+            Err(error) => return Err(error),
+        };
+    let mut done = Done { edition, ..Done::default() };
     for source in all.iter().rev() {
         if !copy_one(run, source, &mut done).await? {
             done.failed.insert(text(&source.summary["ARN"]).to_owned());
         }
     }
     Ok(())
-}
-
-/// A user who may not ask the cluster gets the rules that need no setup.
-async fn edition(target: &Side) -> Result<Option<Edition>> {
-    match target.get(GATEWAY, "/_turnpike/web-acls").await {
-        Ok(mut status) => Ok(serde_json::from_value(take(&mut status, "edition"))?),
-        Err(error) if error.downcast_ref::<Rejected>().is_some_and(|it| it.status < 500) => {
-            Ok(Some(Edition { signatures: Version::LATEST, has_geo: false }))
-        }
-        Err(error) => Err(error),
-    }
 }
 
 /// Gives a stage of the cluster a web ACL of the cluster, or none.
@@ -257,8 +255,8 @@ async fn read(side: &Side, of: &Type, summary: &Value) -> Result<Value> {
     let mut output = call(side, &format!("Get{}", of.wire), input).await?;
     let mut definition = of.members.known(take(&mut output, of.wire));
     lowercase_field_names(&mut definition);
-    if let Some(rules) = output.get(rules::UNENFORCED) {
-        definition[rules::UNENFORCED] = rules.clone();
+    if side.is_cluster() {
+        definition[rules::STATE] = output;
     }
     if definition["Description"] == "" {
         take(&mut definition, "Description");

@@ -4,18 +4,18 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::item::Item;
 use crate::members::without;
 use crate::report::Level;
 use crate::run::Run;
-use turnpike_model::json::{items, take, text};
-use turnpike_model::waf::{Edition, Kind, Referenced, Resource};
-use turnpike_waf::{check, managed_uses};
+use turnpike_model::json::{items, items_mut, take, text};
+use turnpike_model::waf::{EDITION, Edition, Kind, Referenced, Resource};
+use turnpike_waf::{Unenforced, check, managed_uses, outdated_patterns};
 
-/// The member in which a cluster lists the rules that it does not enforce.
-pub(super) const UNENFORCED: &str = "UnenforcedRules";
+/// The member that holds what a cluster reports beside a definition. It is not compared.
+pub(super) const STATE: &str = "state";
 /// The settings that the cluster does not store.
 const SETTINGS: [&str; 3] = ["DataProtectionConfig", "MonetizationConfig", "AnalyticsConfig"];
 /// The members that list the rule groups of AWS Firewall Manager.
@@ -31,8 +31,8 @@ pub(super) fn keep_enforceable(
     referenced: &Referenced,
     edition: Option<Edition>,
 ) -> Resource {
-    let unenforced = take(&mut item.source, UNENFORCED);
-    item.target.iter_mut().for_each(|target| _ = take(target, UNENFORCED));
+    let state = take(&mut item.source, STATE);
+    item.target.iter_mut().for_each(|target| _ = take(target, STATE));
     let settings = SETTINGS.into_iter().filter(|name| !take(&mut item.source, name).is_null());
     let settings: Vec<_> = settings.map(str::to_owned).collect();
     if !settings.is_empty() {
@@ -43,32 +43,33 @@ pub(super) fn keep_enforceable(
     for group in MANAGED.map(|name| take(&mut item.source, name)).iter().flat_map(items) {
         omitted.push(format!("{} belongs to AWS Firewall Manager", text(&group["Name"])));
     }
-    let mut resource = Resource {
+    let resource = Resource {
         kind,
         id: text(&summary["Id"]).to_owned(),
         name: item.id.clone(),
         arn: text(&summary["ARN"]).to_owned(),
         lock_token: String::new(),
         tags: Default::default(),
-        edition,
+        replaced: None,
         definition: without(&item.source, &["Name", "tags"])
             .as_object()
             .cloned()
             .unwrap_or_default(),
     };
+    if state.is_object()
+        && state[EDITION].is_null()
+        && edition.is_some()
+        && outdated_patterns(&resource) > 0
+    {
+        let message = "Some patterns had Rust's syntax at the source, and now have PCRE's meaning.";
+        item.report(Level::Warning, message, "Review them (docs/web-acls.md#patterns).");
+    }
+    let mut resource = resource.with_edition(edition);
     if item.source["Rules"].is_array() {
         omitted.extend(remove_invalid(&mut resource, referenced));
+        item.source["Rules"] = resource.definition["Rules"].clone();
         let skipped = check(&resource, referenced).map(|it| it.unenforced).unwrap_or_default();
-        let skipped = skipped.iter().map(|it| (&*it.rule, format!("uses {}", it.feature)));
-        // Moving must not make a rule block that the source only counts or skips.
-        let idle = items(&unenforced)
-            .iter()
-            .map(|it| (text(&it["Rule"]), "is not enforced at the source".to_owned()));
-        let skipped = BTreeMap::from_iter(idle.chain(skipped));
-        omitted.extend(skipped.iter().map(|(rule, reason)| format!("{rule} {reason}")));
-        let rules = resource.definition.get("Rules").map(items).unwrap_or_default();
-        let is_kept = |rule: &&Value| !skipped.contains_key(text(&rule["Name"]));
-        item.source["Rules"] = rules.iter().filter(is_kept).cloned().collect();
+        omitted.extend(remove_unenforced(&mut item.source["Rules"], &skipped, &state));
         report_own_patterns(item, &resource);
     }
     if !omitted.is_empty() {
@@ -79,6 +80,31 @@ pub(super) fn keep_enforceable(
         item.report_all(Level::Error, message, omitted, advice);
     }
     resource
+}
+
+/// Removes and describes the rules that either side does not enforce. Moving must not make a rule
+/// block that only counts at the source.
+fn remove_unenforced(rules: &mut Value, skipped: &[Unenforced], state: &Value) -> Vec<String> {
+    let idle = items(&state["UnenforcedRules"])
+        .iter()
+        .map(|it| (text(&it["Rule"]), "is not enforced at the source".to_owned()));
+    let all = BTreeMap::from_iter(
+        idle.chain(skipped.iter().map(|it| (&*it.rule, format!("uses {}", it.feature)))),
+    );
+    *rules =
+        items(rules).iter().filter(|it| !all.contains_key(text(&it["Name"]))).cloned().collect();
+    // A rule of a managed group cannot be removed, so it counts instead.
+    for rule in items_mut(rules) {
+        let name = text(&rule["Name"]).to_owned();
+        let overrides =
+            rule.pointer_mut("/Statement/ManagedRuleGroupStatement/RuleActionOverrides");
+        for changed in overrides.into_iter().flat_map(items_mut) {
+            if all.contains_key(&*format!("{name}/{}", text(&changed["Name"]))) {
+                changed["ActionToUse"] = json!({"Count": {}});
+            }
+        }
+    }
+    all.iter().map(|(rule, reason)| format!("{rule} {reason}")).collect()
 }
 
 /// Reports the moved rules that detect attacks.
@@ -99,7 +125,7 @@ fn report_own_patterns(item: &Item, resource: &Resource) {
     if !places.is_empty() {
         let message = "These rules use Turnpike's own patterns, because AWS does not publish its \
                        patterns. They may block other requests than at AWS.";
-        let advice = "Set them to Count at first, and review `turnpike counted`.";
+        let advice = "If they are new to this traffic, start with Count and `turnpike counted`.";
         item.report_all(Level::Warning, message, places, advice);
     }
 }

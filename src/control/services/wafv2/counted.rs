@@ -11,11 +11,13 @@ use turnpike_cluster::{Cluster, Message};
 use super::activity::RESPONSE_TIMEOUT;
 use super::{State, documents};
 use turnpike_control::Control;
+use turnpike_control::access::Need;
 use turnpike_control::wire::{Answer, Error};
+use turnpike_iam::Caller;
 use turnpike_model::waf::Kind;
 use turnpike_waf::{Counted, Tally};
 
-/// Requests a node's matches in the web ACL with this ARN. The reply is JSON.
+/// Requests a node's matches in the web ACL with this lock token. The reply is JSON.
 #[derive(Serialize, Deserialize)]
 struct GetCounted(String);
 
@@ -25,26 +27,38 @@ impl Message for GetCounted {
 }
 
 pub(super) fn serve(cluster: &Cluster, tally: Arc<Tally>) {
-    cluster
-        .receive(move |_, GetCounted(arn)| std::future::ready(json!(tally.of(&arn)).to_string()));
+    cluster.receive(move |_, GetCounted(token)| {
+        std::future::ready(json!(tally.of(&token)).to_string())
+    });
 }
 
 /// Lists the matches in the web ACL with this name, the most frequent first.
 pub fn counted<'c>(
     control: &'c Control,
+    caller: &'c Caller,
     name: &'c str,
 ) -> LocalBoxFuture<'c, Result<Answer, Error>> {
     Box::pin(async move {
         let (cluster, state) =
             (control.catalog.cluster(), control.state::<State>().ok_or_else(Error::internal)?);
-        let Some(web_acl) = documents::by_name(&control.catalog, Kind::WebAcl, name)? else {
+        let found = documents::by_name(&control.catalog, Kind::WebAcl, name)?;
+        let (region, account) = (&control.settings.region, &control.settings.account);
+        let (arn, tags) = match &found {
+            Some(it) => (it.arn.clone(), it.tags.clone()),
+            None => {
+                (format!("arn:aws:wafv2:{region}:{account}:regional/webacl/{name}/*"), [].into())
+            }
+        };
+        let need = Need::new("wafv2:GetSampledRequests", arn).also_in(region);
+        need.with_tags(&tags, &[].into(), &[]).check(caller)?;
+        let Some(web_acl) = found else {
             return Err(Error::not_found(format!(
                 "No web ACL has the name {name:.128}. ListWebACLs lists the names."
             )));
         };
-        let mut rows = state.activity.tally.of(&web_acl.arn);
+        let mut rows = state.activity.tally.of(&web_acl.lock_token);
         let replies = cluster
-            .ask_each(&cluster.other_ids(), &GetCounted(web_acl.arn), RESPONSE_TIMEOUT)
+            .ask_each(&cluster.other_ids(), &GetCounted(web_acl.lock_token), RESPONSE_TIMEOUT)
             .await;
         let replies = replies.read(|json| serde_json::from_str::<Vec<Counted>>(&json).ok());
         let missing = replies.silent();

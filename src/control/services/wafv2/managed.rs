@@ -6,19 +6,24 @@ use super::errors::not_found;
 use super::{Output, Target};
 use turnpike_control::wire::Error;
 use turnpike_model::json::without_nulls;
+use turnpike_model::waf::EDITION;
 use turnpike_waf::{ManagedGroup, Version};
 
 impl Target<'_> {
-    pub(super) fn list_managed_groups(&self) -> Output {
+    /// The response also tells `turnpike migrate` what the cluster can evaluate.
+    pub(super) async fn list_managed_groups(&self) -> Output {
+        let edition = self.nodes().await.edition(None);
         let all = Version::numbered(Version::LATEST).groups.iter().collect();
         let (page, marker) = self.page(all, |(name, _)| name)?;
         let groups = page.into_iter().map(|(name, group)| {
             let about = format!("{} The patterns are Turnpike's, not AWS's.", group.description);
             json!({"VendorName": "AWS", "Name": name, "VersioningSupported": true, "Description": about})
         });
-        Ok(without_nulls(
-            json!({"ManagedRuleGroups": Value::from_iter(groups), "NextMarker": marker}),
-        ))
+        Ok(without_nulls(json!({
+            "ManagedRuleGroups": Value::from_iter(groups),
+            "NextMarker": marker,
+            EDITION: edition,
+        })))
     }
 
     pub(super) fn list_managed_versions(&self) -> Output {

@@ -45,7 +45,7 @@ pub(super) fn serve(cluster: &Cluster, geo: Arc<Geo>) {
 pub(super) struct Nodes {
     pub(super) current: Vec<(NodeId, Abilities)>,
     /// Those with a release before 0.4.0.
-    outdated: Vec<NodeId>,
+    pub(super) outdated: Vec<NodeId>,
 }
 
 impl Nodes {
@@ -84,7 +84,7 @@ impl Nodes {
             (_, Some(node)) if is_geo => format!(
                 "Node {node} has no geo database; start all nodes with `--geo-database FILE`."
             ),
-            _ => "To enforce stored rules, update their web ACL or rule group.".to_owned(),
+            _ => "To enforce stored rules, update the resource that contains them.".to_owned(),
         })
     }
 }

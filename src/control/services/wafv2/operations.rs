@@ -47,7 +47,7 @@ operations! {
     GetPermissionPolicy: Read, resource("ResourceArn") => get_nothing();
     ListLoggingConfigurations: Read, all_of_kind() => list_nothing();
 
-    ListAvailableManagedRuleGroups: Read, all_of_kind() => list_managed_groups();
+    ListAvailableManagedRuleGroups: Read, all_of_kind() => list_managed_groups().await;
     ListAvailableManagedRuleGroupVersions: Read, all_of_kind() => list_managed_versions();
     DescribeManagedRuleGroup: Read, all_of_kind() => describe_managed_group();
 }

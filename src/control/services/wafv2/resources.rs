@@ -6,13 +6,15 @@ use uuid::Uuid;
 use super::documents::{self, key};
 use super::errors::{in_use, over_limit};
 use super::kinds::{self, IMMUTABLE, noun, wire_name};
+use super::nodes::Nodes;
 use super::{Output, Target, show};
 use turnpike_catalog::{Edit, Stored};
 use turnpike_control::system_tags;
 use turnpike_control::wire::Error;
 use turnpike_control::wire::aws_json::told;
+use turnpike_identity::sigv4::hex_sha256;
 use turnpike_model::json::without_nulls;
-use turnpike_model::waf::{Kind, Resource};
+use turnpike_model::waf::{Kind, ROLLBACK, Resource};
 
 /// Maximum number of resources of each type. It is AWS's default quota, except for regex pattern
 /// sets, of which AWS allows 10.
@@ -20,6 +22,12 @@ const MAX_RESOURCES: usize = 100;
 
 fn new_token() -> String {
     Uuid::new_v4().to_string()
+}
+
+fn digest(resource: &Resource) -> String {
+    let mut definition = Value::Object(resource.clone().with_edition(None).definition);
+    definition.sort_all_objects();
+    hex_sha256(definition.to_string().as_bytes())
 }
 
 impl Target<'_> {
@@ -41,7 +49,7 @@ impl Target<'_> {
             lock_token,
             tags: Default::default(),
             definition,
-            edition: None,
+            replaced: None,
         }
     }
 
@@ -49,12 +57,11 @@ impl Target<'_> {
         let (kind, id, name) = (self.kind(), new_token(), self.input.required::<String>("Name")?);
         let nodes = self.nodes().await;
         let mut resource = Resource {
-            edition: nodes.edition(None),
             arn: self.new_arn(kind, &name, &id),
             id,
             name,
             lock_token: new_token(),
-            ..self.draft(kind)
+            ..self.draft(kind).with_edition(nodes.edition(None))
         };
         self.retag(&mut resource.tags)?;
         resource.tags = system_tags::added_to(resource.tags);
@@ -96,10 +103,8 @@ impl Target<'_> {
                 definition
                     .extend(found.value.definition.get(name).map(|it| (name.into(), it.clone())));
             }
-            let edition = nodes.edition(found.value.edition);
-            let changed =
-                Resource { lock_token: new_token(), definition, edition, ..found.value.clone() };
-            self.validate(&changed, &nodes)?;
+            let changed = Resource { lock_token: new_token(), definition, ..found.value.clone() };
+            let changed = self.successor(&found.value, changed, &nodes)?;
             if !is_ip_set {
                 self.validate_dependents(&changed)?;
             }
@@ -107,6 +112,22 @@ impl Target<'_> {
             Ok((edit.update(&key(&changed), &found, &changed), output))
         })
         .await
+    }
+
+    /// Gives a changed resource its edition, and validates it. A rollback gets the edition that the
+    /// definition had before, because it must not enforce rules that only counted.
+    fn successor(&self, old: &Resource, new: Resource, nodes: &Nodes) -> Result<Resource, Error> {
+        if self.context.call.header(ROLLBACK).is_some() {
+            let mut known = old.replaced.clone().into_iter().chain([(digest(old), old.edition())]);
+            if let Some((_, edition)) = known.find(|(known, _)| *known == digest(&new)) {
+                let restored = Resource { replaced: None, ..new.with_edition(edition) };
+                return self.report(&restored).map(|_| restored);
+            }
+        }
+        let edition = nodes.edition(old.edition());
+        let replaced = (edition != old.edition()).then(|| (digest(old), old.edition()));
+        let new = Resource { replaced, ..new.with_edition(edition) };
+        self.validate(&new, nodes).map(|()| new)
     }
 
     pub(super) async fn delete_resource(&self) -> Output {

@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 use super::documents;
 use super::kinds::wire_name;
 use super::{Output, Target};
-use turnpike_model::json::without_nulls;
-use turnpike_model::waf::{Kind, Resource, lowercase_field_names};
+use turnpike_model::json::{take, without_nulls};
+use turnpike_model::waf::{EDITION, Kind, Resource, lowercase_field_names};
 use turnpike_waf::{Unenforced, managed_uses};
 
 /// Returns a resource's summary, for a list or for the response to its creation.
@@ -45,8 +45,10 @@ impl Target<'_> {
         let mut shown = Value::Object(resource.definition.clone());
         (shown["Name"], shown["Id"]) = (json!(name), json!(resource.id));
         shown["ARN"] = json!(resource.arn);
+        let mut output = without_nulls(json!({EDITION: take(&mut shown, EDITION)}));
         if matches!(kind, Kind::IpSet | Kind::RegexPatternSet) {
-            return Ok(json!({wire_name(*kind): shown}));
+            output[wire_name(*kind)] = shown;
+            return Ok(output);
         }
         lowercase_field_names(&mut shown["Rules"]);
         let namespace = format!("awswaf:{}:{kind}:{name}:", self.context.control.settings.account);
@@ -70,7 +72,7 @@ impl Target<'_> {
                 labels(matched.filter_map(|it| Some(it["Key"].as_str()?.into())));
         }
         shown["LabelNamespace"] = namespace.into();
-        let mut output = json!({wire_name(*kind): shown});
+        output[wire_name(*kind)] = shown;
         for used in managed_uses(resource) {
             output["ManagedVersions"][used.rule] = used.version.into();
         }

@@ -34,6 +34,7 @@ pub fn status(control: &Control) -> LocalBoxFuture<'_, Result<Answer, Error>> {
                 "arn": web_acl.arn,
                 "stages": own.filter(|(_, stage)| stage.is_some()).count(),
                 "unenforced": rules,
+                "edition": web_acl.edition(),
                 "hasGeoMatch": report.as_ref().is_ok_and(|it| it.has_geo_match),
                 "error": report.err().map(|why| why.to_string()),
             }));
@@ -52,7 +53,7 @@ pub fn status(control: &Control) -> LocalBoxFuture<'_, Result<Answer, Error>> {
             "outdatedNodes": outdated,
             "outdatedPatterns": outdated_patterns(catalog)?,
             "geoDatabases": Value::from_iter(databases),
-            "edition": nodes.edition(None),
+            "earlierNodes": nodes.outdated,
         });
         Ok(Answer::json(200, status))
     })

@@ -116,7 +116,8 @@ impl Target<'_> {
     /// response body that they name.
     pub(super) async fn check_capacity(&self) -> Output {
         let edition = self.nodes().await.edition(None);
-        let mut web_acl = Resource { definition: Map::new(), edition, ..self.draft(Kind::WebAcl) };
+        let mut web_acl =
+            Resource { definition: Map::new(), ..self.draft(Kind::WebAcl) }.with_edition(edition);
         web_acl.definition.insert("Rules".into(), self.input.list::<Value>("Rules")?.into());
         let body = json!({"ContentType": "TEXT_PLAIN", "Content": "-"});
         let keys = web_acl.find_all("CustomResponseBodyKey").into_iter();

@@ -274,7 +274,7 @@ fn tally(located: &Located, shared: &SharedAcl, acl: &WebAcl, counted: &[usize])
     let (api, stage) = (stage.api.as_str(), stage.name.as_str());
     for Rule { name, would_block, .. } in counted.iter().map(|index| &acl.rules[*index]) {
         let place = Place { rule: name.as_str(), would_block: *would_block, api, stage, route };
-        shared.activity.tally.add(&shared.arn, verb, &place, request.arrived.as_secs());
+        shared.activity.tally.add(&acl.lock_token, verb, &place, request.arrived.as_secs());
     }
 }
 

@@ -58,7 +58,7 @@ impl Pattern {
                 "the set has {count} patterns, but at most {MAX_PATTERNS} are allowed; split it"
             )));
         }
-        patterns.iter().map(|it| Self::new(it, resource.edition.is_some())).collect()
+        patterns.iter().map(|it| Self::new(it, resource.edition().is_some())).collect()
     }
 
     #[inline]
@@ -124,7 +124,7 @@ pub fn has_foreign_pattern(resource: &Resource) -> bool {
 pub fn outdated_patterns(resource: &Resource) -> usize {
     let structure = |pattern, is_pcre| parse(pattern, is_pcre).map(|(hir, _)| hir);
     let differs = |pattern| structure(pattern, true) != structure(pattern, false);
-    patterns(resource).filter(|it| resource.edition.is_none() && differs(it)).count()
+    patterns(resource).filter(|it| resource.edition().is_none() && differs(it)).count()
 }
 
 /// The number of places in a pattern at which a search can be. The parser limits this recursion, and

@@ -25,6 +25,7 @@ fn statements_inspect_each_value_of_their_field() {
     assert_matches(&[
         (sql("QueryString", "URL_DECODE", None), &[query], &["/?a=1&b=O%27Brien&c=2"]),
         (sql("AllQueryArguments", "NONE", None), &["/?a=b'--"], &["/?a=b%27%2D%2D"]),
+        (sql("Body", "URL_DECODE", None), &[r#"/|=["%22","1 or 2>1"]"#], &["/|=q=2020+OR+2021"]),
         (sql("UriPath", "URL_DECODE", None), &["/a/b/1%20or%202>1/c"], &["/select/1"]),
         (
             sql("Body", "NONE", Some("LOW")),
@@ -131,4 +132,15 @@ fn managed_groups_have_overrides_scopes_and_labels() {
             compiled(&[managed("Common", result, statement), (label("LABEL", key), Value::Null)]);
         assert_eq!(matches_readings(&acl, &Rates::default(), request, true), expected);
     }
+}
+
+#[test]
+fn an_unsupported_override_skips_only_its_rule() {
+    let changed = json!({"Name": "SQLi_COOKIE", "ActionToUse": {"Captcha": {}}});
+    let acl = compiled(&[
+        managed("SQLi", "None", json!({"RuleActionOverrides": [changed]})),
+        (not(label("LABEL", "SQLi_Cookie")), Value::Null),
+    ]);
+    assert_eq!(Vec::from_iter(acl.unenforced.iter().map(|it| &it.rule)), ["r0/SQLi_COOKIE", "r1"]);
+    assert_eq!(matches(&acl, &Rates::default(), "/?a=b'--"), "r0/SQLi_QUERYARGUMENTS");
 }

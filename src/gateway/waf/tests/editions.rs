@@ -4,7 +4,7 @@ use super::detection::{injection, managed};
 use super::*;
 
 fn stored_by_0_3(all: &[(Value, Value)]) -> WebAcl {
-    let resource = Resource { edition: None, ..web_acl(all) };
+    let resource = web_acl(all).with_edition(None);
     WebAcl::compile(&resource, &referenced(), &Arc::default()).expect("a valid web ACL")
 }
 
@@ -48,7 +48,24 @@ fn patterns_get_the_meaning_of_pcre_when_they_are_saved() {
         let found = [stored_by_0_3(&all), compiled(&all)]
             .map(|acl| matches(&acl, &Rates::default(), request));
         assert_eq!(found, [before, "r0"], "{pattern}");
-        let outdated = crate::outdated_patterns(&Resource { edition: None, ..web_acl(&all) });
+        let outdated = crate::outdated_patterns(&web_acl(&all).with_edition(None));
         assert_eq!(outdated, usize::from(before.is_empty()), "{pattern}");
     }
+}
+
+#[test]
+fn a_geo_label_of_a_skipped_rule_is_unsupported() {
+    let geo = |header: Value| json!({"GeoMatchStatement": {"CountryCodes": ["US"], "ForwardedIPConfig": header}});
+    let resource = web_acl(&[
+        (geo(Value::Null), Value::Null),
+        (
+            geo(json!({"HeaderName": "a", "FallbackBehavior": "MATCH"})),
+            json!({"Action": {"Captcha": {}}}),
+        ),
+        (not(label("LABEL", "awswaf:forwardedip:geo:country:US")), Value::Null),
+        (not(label("LABEL", "awswaf:clientip:geo:country:US")), Value::Null),
+    ]);
+    let resource = resource.with_edition(Some(Edition { has_geo: true, ..EDITION }));
+    let skipped = check(&resource, &referenced()).expect("a valid web ACL").unenforced;
+    assert_eq!(Vec::from_iter(skipped.iter().map(|it| &it.rule)), ["r1", "r2"]);
 }

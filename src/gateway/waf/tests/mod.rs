@@ -32,8 +32,9 @@ fn resource(kind: Kind, name: &str, definition: Value) -> Resource {
         lock_token: String::new(),
         tags: [].into(),
         definition,
-        edition: Some(EDITION),
+        replaced: None,
     }
+    .with_edition(Some(EDITION))
 }
 
 fn arn(kind: Kind, name: &str) -> String {

@@ -155,7 +155,9 @@ impl Resource {
                 ul { @for it in &self.unenforced {
                     li {
                         strong { (view::sentence(&it["Rule"])) } " uses " (short(it.str("Feature")))
-                        @if it["Counts"] == true { ". It counts now. Saving any change enforces it." }
+                        @if it["Counts"] == true {
+                            ". It only counts until the resource that contains it is saved again."
+                        }
                     }
                 } }
             }

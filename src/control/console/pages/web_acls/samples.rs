@@ -47,7 +47,7 @@ pub(super) async fn add_counted(page: &mut Page<'_>) {
         Text("Stage", "stage"),
         Time("Last", "last"),
     ];
-    let advice = "No counting rule has matched since the nodes started.";
+    let advice = "No counting rule has matched since the last update or restart.";
     let content =
         visit.get(call).await.map(|it| view::table(visit, &columns, it.list("counted"), advice));
     page.part("Counted requests", Vec::new(), content);

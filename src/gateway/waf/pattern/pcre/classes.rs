@@ -216,6 +216,9 @@ impl<'p> Parser<'p> {
         self.needs_utf = true;
         let given = if self.eat("{") { self.until('}')?.to_owned() } else { self.next()?.into() };
         let name = given.strip_prefix('^').unwrap_or(&given).replace("L&", "LC");
+        if name.starts_with(char::is_lowercase) || name.contains(['=', ':']) {
+            return Err(Malformed("a property is unknown"));
+        }
         let set = look_up(&format!(r"\p{{{name}}}"))
             .ok_or(Unsupported("properties other than Unicode's categories and scripts"))?;
         Ok(negated_if(given.starts_with('^'), set))

@@ -4,9 +4,10 @@ use serde_json::Value;
 
 use crate::client::{Request, json_call};
 use crate::handler::Step;
+use crate::stack::Status;
 use turnpike_catalog::keys;
 use turnpike_control::wire::Error;
-use turnpike_model::waf::parse_arn;
+use turnpike_model::waf::{ROLLBACK, parse_arn};
 
 /// The request of an operation.
 pub(super) fn call(action: &str, input: &Value) -> Request {
@@ -20,7 +21,11 @@ pub(super) async fn read(step: &Step<'_>, action: &str, input: &Value) -> Result
 
 /// Makes a change, unless the step has already committed it.
 pub(super) async fn change(step: &Step<'_>, action: &str, input: &Value) -> Result<(), Error> {
-    step.change(call(action, input)).await
+    let mut request = call(action, input);
+    if step.context.stack.status == Status::UpdateRollbackInProgress {
+        request = request.header(ROLLBACK, "true");
+    }
+    step.change(request).await
 }
 
 /// Returns `true` if the ARN names one of the cluster's resources. This needs no permission,
