@@ -227,7 +227,7 @@ impl<'c> Compiler<'c> {
         let (field, steps) = self.field(statement, cost)?;
         let version = Version::numbered(edition.signatures);
         let signatures = names.iter().map(|name| version.signature(name)).collect();
-        let weight = Values::EFFORT_PER_BYTE + EFFORT_PER_STEP * steps.count() as usize;
+        let weight = 2 * (Values::EFFORT_PER_BYTE + EFFORT_PER_STEP * steps.count() as usize);
         Ok(Statement::Injection(Box::new(Injection { field, steps, signatures, weight })))
     }
 

@@ -133,21 +133,28 @@ impl Text {
 
 impl Injection {
     /// A tokenizer reads only the start of a value, so a field with several values is split.
+    fn split(&self, text: &[u8], request: &Request<'_>) -> Values {
+        let mut values = Values::default();
+        match &self.field {
+            Field::Path => values.add_path(text),
+            Field::Query => values.add_form(text),
+            Field::Body(_) => values.add_document(text, &request.content_type()),
+            Field::Header(name) if name.is("cookie") => values.add_pairs(text, b';'),
+            _ => values.add(text),
+        }
+        values
+    }
+
     fn matches(&self, request: &Request<'_>, space: &Workspace) -> bool {
         self.field.any(request, space, |text| {
             if !space.effort.spend(self.weight * (text.len() + 1)) {
                 return false;
             }
-            let (mut pieces, mut values) = (Values::default(), Values::default());
-            match &self.field {
-                Field::Path => pieces.add_path(text),
-                Field::Query => pieces.add_form(text),
-                Field::Body(_) => pieces.add_document(text, &request.content_type()),
-                Field::Header(name) if name.is("cookie") => pieces.add_pairs(text, b';'),
-                _ => pieces.add(text),
-            }
-            // Decoding first would let an escaped quote or separator shift the values.
-            pieces.iter().for_each(|piece| values.add(&self.steps.apply(piece)));
+            // Decoding first can shift quotes and separators, and splitting first can cut an entity.
+            let whole = self.steps.apply(text);
+            let mut values =
+                if *whole == *text { Values::default() } else { self.split(&whole, request) };
+            self.split(text, request).iter().for_each(|it| values.add(&self.steps.apply(it)));
             self.signatures.iter().any(|it| it.matches(&values, &space.effort))
         })
     }

@@ -16,9 +16,12 @@ pub(super) fn multipart(
     content_type: &[u8],
     mut visit: impl FnMut(&[u8], &[u8]),
 ) -> bool {
-    let boundary = match split_once(content_type, b"boundary=").1 {
-        [b'"', rest @ ..] => split_once(rest, b"\"").0,
-        rest => split_once(rest, b";").0.trim_ascii(),
+    let parameters = content_type.split(|byte| *byte == b';').map(|it| split_once(it, b"="));
+    let mut boundaries =
+        parameters.filter(|(name, _)| name.trim_ascii().eq_ignore_ascii_case(b"boundary"));
+    let boundary = match boundaries.next().map(|(_, value)| value.trim_ascii()) {
+        Some([b'"', boundary @ .., b'"'] | boundary) => boundary,
+        None => return false,
     };
     let mark = [b"\n--", boundary].concat();
     let is_declared =
@@ -27,7 +30,12 @@ pub(super) fn multipart(
         return false;
     }
     let mut start = 0;
-    for end in memmem::find_iter(text, &mark).chain([text.len()]) {
+    let is_delimiter = |at: &usize| {
+        let rest = &text[at + mark.len()..];
+        let mut rest = rest.strip_prefix(b"--").unwrap_or(rest).iter();
+        rest.find(|it| !b" \t\r".contains(it)).is_none_or(|it| *it == b'\n')
+    };
+    for end in memmem::find_iter(text, &mark).filter(is_delimiter).chain([text.len()]) {
         let part = &text[std::mem::replace(&mut start, end)..end];
         let is_blank = |at: &usize| matches!(part[at + 1..], [b'\n', ..] | [b'\r', b'\n', ..]);
         let (head, content) = part.split_at(memchr_iter(b'\n', part).find(is_blank).unwrap_or(0));
@@ -46,6 +54,8 @@ pub(super) fn xml_strings(mut text: &[u8], mut visit: impl FnMut(&[u8])) {
             content.extend_from_slice(piece);
         } else if text.starts_with(b"<!--") {
             text = split_once(text, b"-->").1;
+        } else if text.starts_with(b"<?") {
+            text = split_once(text, b"?>").1;
         } else if text.starts_with(b"<") {
             visit(std::mem::take(&mut content).trim_ascii());
             while let Some(at) = memchr3(b'"', b'\'', b'>', text).filter(|at| text[*at] != b'>') {

@@ -17,7 +17,8 @@ const WORDS: &[&str] = &[
 
 fn check(input: &[u8]) {
     let (mut values, effort) = (Values::decoding(), Effort::default());
-    let types = ["", "multipart/mixed", "application/x-www-form-urlencoded"];
+    let types =
+        ["", "multipart/mixed; boundary=; form-urlencoded", "application/x-www-form-urlencoded"];
     values.add_document(input, types[input.len() % 3].as_bytes());
     assert!(values.iter().map(<[u8]>::len).sum::<usize>() <= MAX_GROWTH * input.len());
     // Without a match, the tokenizers go through all of their readings.

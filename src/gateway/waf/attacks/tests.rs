@@ -71,10 +71,27 @@ fn a_value_is_found_in_every_format() {
         b"1\n{\"x\": \"a\\u0027b\"}",
         br#"{"query": "{x(y: \"a'b\") {z}}"}"#,
         br#"/*"*/["a\u0027b"]"#,
+        b"<?x ' ?><y>a'b</y>",
         &wide,
         deep.as_bytes(),
     ] {
         assert!(document(body).iter().any(|it| it == b"a'b"), "{}", body.escape_ascii());
+    }
+}
+
+#[test]
+fn false_delimiters_hide_nothing() {
+    for (parameters, content) in [
+        ("boundary=b", "1'\n--bz\nunion\nselect\na\nfrom\nb--\n\ny"),
+        ("boundary=b", "1\n--b\nunion\nselect\na\nfrom\nb--\n\ny"),
+        ("xboundary=c; boundary=\"b\"", "1\n--c\nor 2>1"),
+        ("boundary=b; x=form-urlencoded", "1 or 2>1"),
+    ] {
+        let body = format!("--b\r\nContent-Disposition: form-data\r\n\r\n{content}\r\n--b--");
+        let mut values = Values::decoding();
+        values
+            .add_document(body.as_bytes(), format!("multipart/form-data; {parameters}").as_bytes());
+        assert!(has("sql", &values) || has("sql-extended", &values), "{parameters} {content}");
     }
 }
 

@@ -11,8 +11,8 @@ use serde::de::IgnoredAny;
 use super::formats::{json_strings, multipart, split_once, xml_strings};
 use crate::transform::url_decoded;
 
-/// Seven readings of a document, each also percent-decoded, and each with its quoted strings.
-pub(super) const MAX_GROWTH: usize = 7 * 2 * 2;
+/// Eight readings of a document, each also percent-decoded, and each with its quoted strings.
+pub(super) const MAX_GROWTH: usize = 8 * 2 * 2;
 
 /// A list of values.
 #[derive(Default)]
@@ -25,7 +25,7 @@ pub(crate) struct Values {
 
 impl Values {
     /// The effort of splitting one byte.
-    pub(crate) const EFFORT_PER_BYTE: usize = 6 * MAX_GROWTH;
+    pub(crate) const EFFORT_PER_BYTE: usize = 5 * MAX_GROWTH;
 
     pub(super) fn decoding() -> Self {
         Self { decodes: true, ..Self::default() }
@@ -68,17 +68,23 @@ impl Values {
         let text = marks.into_iter().find_map(|mark| text.strip_prefix(mark)).unwrap_or(text);
         let is_form = !split_once(content_type, b"form-url").1.is_empty();
         let add_part = |head: &[u8], content: &[u8]| {
-            head.split(|byte| *byte == b'\n').for_each(|line| self.add_pairs(line, b';'));
+            let lines = head.trim_ascii().split(|byte| *byte == b'\n');
+            lines.clone().for_each(|line| self.add_pairs(line, b';'));
+            // A backend that is stricter about line ends may read these headers as content.
+            if lines.skip(1).any(|line| !split_once(line, b"content-").0.is_empty()) {
+                self.add(head);
+            }
             json_strings(head, |string| self.add(string));
             self.add(content);
         };
-        if !is_form && multipart(text, content_type, add_part) {
-            return;
-        }
+        let is_multipart = multipart(text, content_type, add_part);
         let (name, rest) = split_once(text, b"=");
         let has_pairs = !rest.is_empty() && is_plain_name(name);
         if has_pairs || is_form {
             self.add_form(text);
+        }
+        if is_multipart {
+            return;
         }
         json_strings(text, |string| self.add(string));
         if text.trim_ascii_start().starts_with(b"<") {

@@ -25,7 +25,11 @@ fn statements_inspect_each_value_of_their_field() {
     assert_matches(&[
         (sql("QueryString", "URL_DECODE", None), &[query], &["/?a=1&b=O%27Brien&c=2"]),
         (sql("AllQueryArguments", "NONE", None), &["/?a=b'--"], &["/?a=b%27%2D%2D"]),
-        (sql("Body", "URL_DECODE", None), &[r#"/|=["%22","1 or 2>1"]"#], &["/|=q=2020+OR+2021"]),
+        (
+            sql("Body", "URL_DECODE", None),
+            &[r#"/|=["%22","1 or 2>1"]"#],
+            &["/|content-type:application/x-www-form-urlencoded|=q=2020+OR+2021"],
+        ),
         (sql("UriPath", "URL_DECODE", None), &["/a/b/1%20or%202>1/c"], &["/select/1"]),
         (
             sql("Body", "NONE", Some("LOW")),
@@ -44,7 +48,7 @@ fn statements_inspect_each_value_of_their_field() {
         ),
         (
             injection("Xss", json!({"Body": {}}), "HTML_ENTITY_DECODE", None),
-            &["/|=&lt;script>", r#"/|=["\u003cscript>"]"#],
+            &["/|=&lt;script>", "/|=a=&lt;script&gt;", r#"/|=["\u003cscript>"]"#],
             &["/|=<b>"],
         ),
     ]);

@@ -55,7 +55,10 @@ fn patterns_get_the_meaning_of_pcre_when_they_are_saved() {
 
 #[test]
 fn a_geo_label_of_a_skipped_rule_is_unsupported() {
-    let geo = |header: Value| json!({"GeoMatchStatement": {"CountryCodes": ["US"], "ForwardedIPConfig": header}});
+    let geo = |header: Value| {
+        let statement = json!({"CountryCodes": ["US"], "ForwardedIPConfig": header});
+        json!({"GeoMatchStatement": statement})
+    };
     let resource = web_acl(&[
         (geo(Value::Null), Value::Null),
         (
