@@ -60,6 +60,13 @@ pub(super) struct Arguments {
     /// Stacks, integrations, functions and `turnpike env` use it instead of AWS.
     #[arg(long, env = "TURNPIKE_AWS_ENDPOINT", value_name = "URL", value_parser = emulator::parse)]
     aws_endpoint: Option<String>,
+    /// Country or city database in MaxMind's format, for the geo matches of web ACLs.
+    #[arg(long, env = "TURNPIKE_GEO_DATABASE", value_name = "FILE")]
+    geo_database: Option<PathBuf>,
+    /// Reject or store web ACL rules that Turnpike cannot evaluate. Stored ones are not enforced.
+    #[arg(long, env = "TURNPIKE_WEB_ACL_UNSUPPORTED", value_name = "ACTION",
+        default_value = "reject", value_parser = ["reject", "store"])]
+    web_acl_unsupported: String,
     /// Default region, which `turnpike env` sets. A project can still deploy to any other region.
     #[arg(long, env = "TURNPIKE_REGION", default_value = "us-east-1", value_parser = region)]
     region: String,
@@ -254,6 +261,8 @@ async fn serve(arguments: Arguments) -> anyhow::Result<()> {
     let has_hosts = urls == Urls::Host && arguments.public_url.is_none();
     let (console, mut options) = (Console::new(None), Options::default());
     options.local_authority = has_hosts.then(|| authority(&arguments.data));
+    options.geo_database.clone_from(&arguments.geo_database);
+    options.stores_unenforced_rules = arguments.web_acl_unsupported == "store";
     let config = config(&arguments, urls, console.clone())?;
     if has_hosts || arguments.data.join(local_authority::OF_PROXY).exists() {
         local_authority::issue_for_proxy(

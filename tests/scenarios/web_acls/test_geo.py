@@ -1,6 +1,7 @@
 """Geo matches, and the file that they read."""
 
 import gzip
+import json
 import time
 from unittest import mock
 
@@ -15,6 +16,7 @@ from acl_rules import (
     COUNT,
     counted,
     doctor,
+    listed,
     managed,
     protect,
     protected_api,
@@ -22,6 +24,7 @@ from acl_rules import (
     update,
 )
 from conftest import Node, build, eventually, fetch, nodes
+from manual import block, free_ports, quickstart, replaced, run
 from migrations import migrate, pair
 
 OREGON = {"country": {"iso_code": "US"}, "subdivisions": [{"iso_code": "OR"}]}
@@ -152,3 +155,14 @@ def test_geo_matches_and_managed_groups_migrate(tmp_path, file, backend):
         url = target.url(api, "prod", "/pets?a=b")
         assert [fetch(url + it).status for it in ("", "'--")] == [200, 403]
         assert migrate(source.admin, target).writes == 0
+
+
+def test_a_quickstart_has_geo_matches_and_can_store_unsupported_rules(tmp_path, file, backend):
+    rules = listed({"bots": (managed("BotControl"), AS_IS), "home": (geo("US"), BLOCK)})
+    closing = block("closed_stage").replace(
+        "'Block={}'", f"'Allow={{}}' --rules '{json.dumps(rules)}'"
+    )
+    ports, flags = free_ports(), ["--geo-database", file, "--web-acl-unsupported", "store"]
+    script = replaced(block("protect_api") + closing, ports | {"7002": backend.split(":")[1]})
+    with quickstart(tmp_path, ports, arguments=flags):
+        assert "GeoMatch" in script and run(script, tmp_path).endswith('{"message":"Forbidden"}')
