@@ -36,7 +36,7 @@ pub(super) enum Permission {
     Audited(&'static str),
     /// An action of an AWS service on the resource `*` instead. Not recorded in the audit trail.
     Service(&'static str),
-    /// None: the handler only calls operations that authorize the caller themselves.
+    /// None: the handler, or each operation that it calls, authorizes the caller.
     Delegated,
 }
 

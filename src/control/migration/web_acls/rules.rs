@@ -88,7 +88,7 @@ fn remove_unenforced(rules: &mut Value, skipped: &[Unenforced], state: &Value) -
     let idle = items(&state["UnenforcedRules"])
         .iter()
         .map(|it| (text(&it["Rule"]), "is not enforced at the source".to_owned()));
-    let all = BTreeMap::from_iter(
+    let mut all = BTreeMap::from_iter(
         idle.chain(skipped.iter().map(|it| (&*it.rule, format!("uses {}", it.feature)))),
     );
     *rules =
@@ -99,7 +99,11 @@ fn remove_unenforced(rules: &mut Value, skipped: &[Unenforced], state: &Value) -
         let overrides =
             rule.pointer_mut("/Statement/ManagedRuleGroupStatement/RuleActionOverrides");
         for changed in overrides.into_iter().flat_map(items_mut) {
-            if all.contains_key(&*format!("{name}/{}", text(&changed["Name"]))) {
+            if let Some((_, reason)) = all
+                .iter_mut()
+                .find(|(it, _)| it.split_once('/') == Some((&name, text(&changed["Name"]))))
+            {
+                reason.push_str(", and only counts in the cluster");
                 changed["ActionToUse"] = json!({"Count": {}});
             }
         }
