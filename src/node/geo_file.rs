@@ -14,7 +14,7 @@ const MAX_BYTES: u64 = 512 << 20;
 /// Interval between checks for a change.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
-/// What changes if a file is written, replaced or given other permissions.
+/// The metadata that changes if a file is written, replaced or given other permissions.
 type Stamp = Option<(u64, u64, i64, i64)>;
 
 fn stamp(path: &Path) -> Stamp {

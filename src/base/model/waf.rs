@@ -54,7 +54,7 @@ pub const EDITION: &str = "TurnpikeEdition";
 /// The header with which a stack marks an update as a rollback.
 pub const ROLLBACK: &str = "x-turnpike-rollback";
 
-/// What the cluster could evaluate when a definition was saved. It fixes the definition's meaning,
+/// The cluster's capabilities when a definition was saved. They fix the definition's meaning,
 /// so that neither a new release nor a new flag changes which requests are blocked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]

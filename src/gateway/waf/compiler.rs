@@ -36,7 +36,7 @@ const EFFORT_PER_STEP: usize = 8;
 pub(crate) struct Compiler<'c> {
     referenced: &'c Referenced,
     geo: &'c Arc<Geo>,
-    /// What the current rule may use.
+    /// The features that the current rule may use.
     pub(crate) edition: Option<Edition>,
     /// Whether the current rule's patterns have PCRE's syntax.
     pub(crate) is_pcre: bool,

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 /// Maximum number of rows on a node. At this limit, the half that matched longest ago is dropped.
 const MAX_ROWS: usize = 4_000;
 
-/// A rule and a route. All of its texts come from definitions, so callers cannot invent any.
+/// A rule and a route. All of its names come from definitions, so callers cannot invent any.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Place<T = String> {

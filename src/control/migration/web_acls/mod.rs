@@ -80,7 +80,7 @@ struct Source {
 struct Done {
     moved: Referenced,
     failed: BTreeSet<String>,
-    /// What the cluster can evaluate.
+    /// The cluster's capabilities.
     edition: Option<Edition>,
 }
 

@@ -73,7 +73,7 @@ impl Nodes {
         Some(Edition { signatures, has_geo: keeps_geo || self.without_geo().is_none() })
     }
 
-    /// What the operator can do about a rule that uses this feature, as a sentence.
+    /// The remedy for a rule that uses this feature, as a sentence.
     pub(super) fn remedy(&self, feature: &str, counts: bool) -> Option<String> {
         let is_geo = feature.contains("GeoMatchStatement");
         Some(match (self.outdated.first(), self.without_geo()) {

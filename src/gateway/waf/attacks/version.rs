@@ -29,7 +29,7 @@ pub struct Version {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ManagedGroup {
-    /// What it detects.
+    /// A summary of its rules.
     pub description: String,
     /// Its capacity units, as at AWS.
     pub capacity: u64,
