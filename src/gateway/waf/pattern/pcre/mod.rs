@@ -1,5 +1,5 @@
 //! Parses the syntax of libpcre 8 into the structures of `regex`, whose engine runs in linear time.
-//! `tests/scenarios/web_acls/test_patterns.py` compares the result with libpcre.
+//! `tests/scenarios/web_acls/test_pcre_patterns.py` compares the result with libpcre.
 
 mod classes;
 mod piece;
