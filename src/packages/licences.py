@@ -101,6 +101,8 @@ def notices(crate: Crate, standard_texts: pathlib.Path) -> dict[str, str]:
     if found:
         return found
     # Some crates are published without the licence file of their repository.
+    if (copy := TOP / f"src/packages/notices/{crate.name.split()[0]}.txt").exists():
+        return {"LICENSE (from the crate's repository)": read(copy)}
     for licence in ("Apache-2.0", "MIT"):
         if satisfies(crate.licence, [licence]):
             holders = ", ".join(crate.authors) or f"the authors of {crate.name.split()[0]}"
