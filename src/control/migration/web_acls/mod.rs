@@ -66,11 +66,11 @@ const TYPES: [Type; 4] = [
     },
 ];
 
-/// A resource of the source. `definition` is `None` if it could not be read.
+/// A resource of the source. `definition` is the result of [`read`], or `None` if that failed.
 struct Source {
     of: &'static Type,
     summary: Value,
-    definition: Option<Value>,
+    definition: Option<(Value, Value)>,
     /// The summary of the cluster's resource with the same name.
     namesake: Option<Value>,
 }
@@ -100,7 +100,9 @@ pub(crate) async fn copy(run: &Run<'_>, references: &BTreeSet<String>) -> Result
             if is_all || used.contains(text(&summary["ARN"])) {
                 let about = Item::about(of.noun, &name, "");
                 let definition = run.read(&about, read(run.source, of, &summary).await)?;
-                used.extend(definition.iter().flat_map(|it| arns::find(&it["Rules"].to_string())));
+                used.extend(
+                    definition.iter().flat_map(|(it, _)| arns::find(&it["Rules"].to_string())),
+                );
                 all.push(Source { of, summary, definition, namesake: present.remove(&name) });
             }
         }
@@ -138,17 +140,18 @@ pub(crate) async fn associate(
 }
 
 async fn copy_one(run: &Run<'_>, source: &Source, done: &mut Done) -> Result<bool> {
-    let Source { of, summary, definition: Some(definition), namesake } = source else {
+    let Source { of, summary, definition: Some((definition, state)), namesake } = source else {
         return Ok(false);
     };
     let (name, arn) = (text(&summary["Name"]), text(&summary["ARN"]));
     let target = match namesake {
-        Some(namesake) => Some(read(run.target, of, namesake).await?),
+        Some(namesake) => Some(read(run.target, of, namesake).await?.0),
         None => None,
     };
     let mut item = Item::new(of.noun, name, "", definition.clone(), target);
     let uses_failed = !arns::find(&definition["Rules"].to_string()).is_disjoint(&done.failed);
-    let resource = rules::keep_enforceable(&mut item, of.kind, summary, &done.moved, done.edition);
+    let resource =
+        rules::keep_enforceable(&mut item, of.kind, [summary, state], &done.moved, done.edition);
     rules::rename(run, &mut item.source);
     if of.kind == Kind::WebAcl {
         report_surroundings(run, &item, arn).await?;
@@ -168,7 +171,7 @@ async fn copy_one(run: &Run<'_>, source: &Source, done: &mut Done) -> Result<boo
         let copy = async || {
             let written = write(run, of, &item, namesake.as_ref()).await?;
             text(&written["ARN"]).clone_into(&mut renamed);
-            read(run.target, of, &written).await
+            Ok(read(run.target, of, &written).await?.0)
         };
         if !run.sync(&item, copy).await? {
             return Ok(false);
@@ -249,15 +252,13 @@ async fn list(side: &Side, of: &Type) -> Result<BTreeMap<String, Value>> {
     Ok(all.into_iter().map(|summary| (text(&summary["Name"]).to_owned(), summary)).collect())
 }
 
-/// A resource's definition, with its tags in the member `tags`.
-async fn read(side: &Side, of: &Type, summary: &Value) -> Result<Value> {
+/// A resource's definition, with its tags in the member `tags`, and the other members of a cluster's
+/// response, such as `UnenforcedRules`.
+async fn read(side: &Side, of: &Type, summary: &Value) -> Result<(Value, Value)> {
     let input = json!({"Scope": SCOPE, "Name": summary["Name"], "Id": summary["Id"]});
     let mut output = call(side, &format!("Get{}", of.wire), input).await?;
     let mut definition = of.members.known(take(&mut output, of.wire));
     lowercase_field_names(&mut definition);
-    if side.is_cluster() {
-        definition[rules::STATE] = output;
-    }
     if definition["Description"] == "" {
         take(&mut definition, "Description");
     }
@@ -272,7 +273,7 @@ async fn read(side: &Side, of: &Type, summary: &Value) -> Result<Value> {
     let tags = all.iter().flat_map(|page| items(&page["TagInfoForResource"]["TagList"]));
     definition["tags"] = tags.map(|tag| (text(&tag["Key"]), tag["Value"].clone())).collect();
     remove_system_tags(definition.get_mut("tags"));
-    Ok(definition)
+    Ok((definition, if side.is_cluster() { output } else { Value::Null }))
 }
 
 async fn call(side: &Side, name: &str, input: Value) -> Result<Value> {

@@ -14,8 +14,6 @@ use turnpike_model::json::{items, items_mut, take, text};
 use turnpike_model::waf::{EDITION, Edition, Kind, Referenced, Resource};
 use turnpike_waf::{Unenforced, check, managed_uses, outdated_patterns};
 
-/// The member that holds what a cluster reports beside a definition. It is not compared.
-pub(super) const STATE: &str = "state";
 /// The settings that the cluster does not store.
 const SETTINGS: [&str; 3] = ["DataProtectionConfig", "MonetizationConfig", "AnalyticsConfig"];
 /// The members that list the rule groups of AWS Firewall Manager.
@@ -27,12 +25,10 @@ const MANAGED: [&str; 2] =
 pub(super) fn keep_enforceable(
     item: &mut Item,
     kind: Kind,
-    summary: &Value,
+    [summary, state]: [&Value; 2],
     referenced: &Referenced,
     edition: Option<Edition>,
 ) -> Resource {
-    let state = take(&mut item.source, STATE);
-    item.target.iter_mut().for_each(|target| _ = take(target, STATE));
     let settings = SETTINGS.into_iter().filter(|name| !take(&mut item.source, name).is_null());
     let settings: Vec<_> = settings.map(str::to_owned).collect();
     if !settings.is_empty() {
@@ -69,7 +65,7 @@ pub(super) fn keep_enforceable(
         omitted.extend(remove_invalid(&mut resource, referenced));
         item.source["Rules"] = resource.definition["Rules"].clone();
         let skipped = check(&resource, referenced).map(|it| it.unenforced).unwrap_or_default();
-        omitted.extend(remove_unenforced(&mut item.source["Rules"], &skipped, &state));
+        omitted.extend(remove_unenforced(&mut item.source["Rules"], &skipped, state));
         report_own_patterns(item, &resource);
     }
     if !omitted.is_empty() {
