@@ -20,6 +20,7 @@ from releases import PREVIOUS, needs_previous
 from server_processes import FAULTS, running
 from targets import dropping, failing, hanging, holding, ok
 from telemetry import api_of
+from terminals import everything
 
 
 @pytest.fixture(scope="module")
@@ -246,14 +247,14 @@ def test_settings_are_rejected_while_a_node_would_ignore_them(tmp_path):
 def in_terminal(node, answer, *words):
     """Runs `turnpike backends` in a terminal. Returns its exit status, and whether it has asked."""
     screen, terminal = pty.openpty()
-    with open(screen, "r+b", buffering=0) as shown, os.fdopen(terminal) as tty:
-        shown.write(answer)
+    with os.fdopen(terminal) as tty:
+        os.write(screen, answer)
         environment = {**node.environment, "TURNPIKE_ADMIN_URL": node.admin}
         streams = {"stdin": tty, "stdout": tty, "stderr": tty}
         status = subprocess.call(
             [BINARY, "backends", *words], env=environment, timeout=60, **streams
         )
-        return status, b"Continue?" in shown.read(4096)
+    return status, "Continue?" in everything(screen)
 
 
 @pytest.mark.parametrize("kind", ["REST", "HTTP"])

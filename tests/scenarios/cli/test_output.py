@@ -9,6 +9,7 @@ import urllib.parse
 from conftest import fetch, replace, serve
 from integrations import mock
 from plans import ask, keyed_api, make_key
+from terminals import everything
 
 CONTROLS = "\x1b\x07\x7f\x9b\u202e\u2066"
 TEXT = f"a{CONTROLS}z"
@@ -52,6 +53,6 @@ def test_documents_are_exact_unless_a_terminal_shows_them(one, tmp_path):
     template.write_text(TEXT)
     assert one.command("template", "eval", template).stdout == TEXT
     screen, terminal = pty.openpty()
-    with open(screen, "rb", buffering=0) as shown, os.fdopen(terminal) as stdout:
+    with os.fdopen(terminal) as stdout:
         one.command("template", "eval", template, stdout=stdout).check_returncode()
-        assert is_safe(shown.read(100).decode())
+    assert is_safe(everything(screen))

@@ -12,6 +12,7 @@ from websockets.exceptions import ConnectionClosed, InvalidStatus
 
 from conftest import BINARY, eventually, fetch, nodes
 from sockets import DISCONNECTED, ME, Socket, Told, http_proxy, make, management, recorded, sockets
+from terminals import everything
 from workload import leader_of
 
 GONE = (1001, "Going away")
@@ -137,18 +138,6 @@ def test_progress_is_shown_on_a_terminal(cluster, api):
         ), said
         assert {end(client) for client in clients} == {GONE}
     undo(node, node)
-
-
-def everything(terminal):
-    """What is written to a terminal, until nobody has it any more."""
-    shown = b""
-    try:
-        while piece := os.read(terminal, 4096):
-            shown += piece
-    except OSError:
-        pass  # So Linux says that nobody has it any more.
-    os.close(terminal)
-    return shown.decode()
 
 
 def test_who_is_no_member_or_does_not_answer_is_named(cluster):
