@@ -151,10 +151,12 @@ impl Injection {
                 return false;
             }
             // Decoding first can shift quotes and separators, and splitting first can cut an entity.
-            let whole = self.steps.apply(text);
-            let mut values =
-                if *whole == *text { Values::default() } else { self.split(&whole, request) };
-            self.split(text, request).iter().for_each(|it| values.add(&self.steps.apply(it)));
+            // Multipart data is always split first, because transformations change its delimiters.
+            let pieces = self.split(text, request);
+            let whole =
+                (!pieces.are_parts).then(|| self.steps.apply(text)).filter(|it| **it != *text);
+            let mut values = whole.map(|it| self.split(&it, request)).unwrap_or_default();
+            pieces.iter().for_each(|it| values.add(&self.steps.apply(it)));
             self.signatures.iter().any(|it| it.matches(&values, &space.effort))
         })
     }

@@ -19,6 +19,8 @@ pub(super) const MAX_GROWTH: usize = 8 * 2 * 2;
 pub(crate) struct Values {
     /// Whether percent escapes are decoded. A statement leaves that to its transformations.
     decodes: bool,
+    /// Whether the values come from a document that starts with a multipart delimiter.
+    pub(crate) are_parts: bool,
     bytes: Vec<u8>,
     ranges: Vec<(usize, usize)>,
 }
@@ -80,7 +82,9 @@ impl Values {
         let is_multipart = multipart(text, content_type, add_part);
         let (name, rest) = split_once(text, b"=");
         let has_pairs = !rest.is_empty() && is_plain_name(name);
-        if has_pairs || is_form {
+        self.are_parts = is_multipart && text.trim_ascii_start().starts_with(b"--");
+        // Many boundaries contain an equals sign.
+        if is_form || (has_pairs && !self.are_parts) {
             self.add_form(text);
         }
         if is_multipart {

@@ -55,6 +55,28 @@ fn statements_inspect_each_value_of_their_field() {
 }
 
 #[test]
+fn the_boundary_of_a_multipart_body_does_not_change_the_result() {
+    let sql = |step| (injection("Sqli", json!({"Body": {}}), step, Some("HIGH")), Value::Null);
+    let statements = ["NONE", "LOWERCASE", "URL_DECODE", "COMPRESS_WHITE_SPACE"].map(sql);
+    for rule in statements.into_iter().chain([managed("SQLi", "None", json!({}))]) {
+        let acl = compiled(std::slice::from_ref(&rule));
+        for boundary in ["b", "----=_Part_0_12.34", "=====12==", "----FormBoundaryAb12", "a+b"] {
+            for (value, is_attack) in
+                [("and more", false), ("or 2", false), ("-122.41", false), ("1 or 2>1", true)]
+            {
+                let head = "Content-Disposition: form-data; name=\"a\"";
+                let request = format!(
+                    "/|content-type:multipart/form-data; boundary=\"{boundary}\"\
+                     |=--{boundary}\r\n{head}\r\n\r\n{value}\r\n--{boundary}--\r\n"
+                );
+                let found = matches(&acl, &Rates::default(), &request);
+                assert_eq!(!found.is_empty(), is_attack, "{} {request}", rule.0);
+            }
+        }
+    }
+}
+
+#[test]
 fn each_managed_rule_inspects_the_part_in_its_name() {
     let attacks = [
         ("EC2MetaData", "169.254.169.254"),
