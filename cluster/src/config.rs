@@ -89,6 +89,9 @@ pub struct Tuning {
     /// are stored once. Use it for large values that are rarely read. When their copies grow beyond
     /// 8 MiB, the cluster records release level 3, from which snapshots omit the copies too.
     pub on_disk: Option<fn(&str) -> bool>,
+    /// Whether the application calls [`Cluster::handlers_registered`](crate::Cluster::handlers_registered).
+    /// Until then, a missing handler does not make other members take this node for an earlier release.
+    pub awaits_handlers: bool,
 }
 
 /// Timeouts and intervals on a local network. Each timeout is extended by four times the measured

@@ -29,7 +29,10 @@ impl<R> Replies<R> {
 
     /// The members that responded, but whose release does not know the message.
     pub fn outdated(&self) -> Vec<NodeId> {
-        let gaps = self.gaps.iter().filter(|(_, error)| error.is_unknown_message());
+        let gaps = self
+            .gaps
+            .iter()
+            .filter(|(_, error)| error.is_unknown_message() && !error.is_too_early());
         gaps.map(|(node, _)| *node).collect()
     }
 
@@ -66,6 +69,11 @@ impl Cluster {
         A: Future<Output = M::Reply> + Send + 'static,
     {
         self.inner.handlers.set(handler);
+    }
+
+    /// Declares that all handlers are registered; see [`Tuning::awaits_handlers`](crate::Tuning).
+    pub fn handlers_registered(&self) {
+        self.inner.handlers.is_starting.store(false, std::sync::atomic::Ordering::Release);
     }
 
     /// Sends a message to a member and waits for the reply. `within` is the timeout on a local

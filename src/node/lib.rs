@@ -363,7 +363,9 @@ fn open(
     start_tasks(shared, config, orphans);
     let (servers, addresses) = listeners::serve(sockets, shared.clone(), config, options)?;
     shared.service.begin();
-    Ok((servers, addresses, events::Events::start(shared)))
+    let events = events::Events::start(shared);
+    shared.cluster.handlers_registered();
+    Ok((servers, addresses, events))
 }
 
 /// Starts the work that no request asks for.

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::RwLock;
 
@@ -16,6 +17,8 @@ use crate::{NodeId, codec};
 /// How the answer to a message begins for which there is no handler. Nodes of other releases
 /// recognize it: it stays as it is.
 pub(super) const UNKNOWN: &str = "there is nobody here for messages ";
+/// How it ends if the node is starting, and may still get a handler.
+pub(super) const NOT_YET: &str = " while the node is starting";
 
 type Answer = Pin<Box<dyn Future<Output = Result<Vec<u8>, String>> + Send>>;
 type Handler = Arc<dyn Fn(NodeId, &[u8]) -> Answer + Send + Sync>;
@@ -29,13 +32,14 @@ pub(crate) struct Handlers {
     by_name: RwLock<HashMap<&'static str, Handler>>,
     redeemer: RwLock<Option<Redeemer>>,
     inbox: Inbox,
+    pub(crate) is_starting: AtomicBool,
     timeouts: Arc<Timeouts>,
     pub(crate) outsiders: Outsiders,
 }
 
 impl Handlers {
-    pub(crate) fn new(timeouts: Arc<Timeouts>) -> Self {
-        Self { timeouts, ..Self::default() }
+    pub(crate) fn new(timeouts: Arc<Timeouts>, is_starting: bool) -> Self {
+        Self { timeouts, is_starting: is_starting.into(), ..Self::default() }
     }
 
     pub(crate) fn set<M, F, A>(&self, handler: F)
@@ -84,8 +88,9 @@ impl Handlers {
     }
 
     fn dispatch(&self, from: NodeId, name: &str, payload: &[u8]) -> Result<Answer, String> {
+        let ending = if self.is_starting.load(Ordering::Acquire) { NOT_YET } else { "" };
         let handler = self.by_name.read().get(name).cloned();
-        Ok(handler.ok_or_else(|| format!("{UNKNOWN}{name}"))?(from, payload))
+        Ok(handler.ok_or_else(|| format!("{UNKNOWN}{name}{ending}"))?(from, payload))
     }
 
     pub(crate) fn set_redeemer<F, A>(&self, redeemer: F)

@@ -182,6 +182,11 @@ impl SendError {
         matches!(self, Self::Failed(why) if why.starts_with(handlers::UNKNOWN))
     }
 
+    /// Whether the other node is starting, and has no handler for the message yet.
+    pub(crate) fn is_too_early(&self) -> bool {
+        matches!(self, Self::Failed(why) if why.ends_with(handlers::NOT_YET))
+    }
+
     /// The error's own cause or else the error, for a log message.
     pub(crate) fn cause(&self) -> String {
         std::error::Error::source(self).unwrap_or(self).to_string()
