@@ -1,9 +1,9 @@
 //! A node's documents, in memory: sorted by key, and compressed unless they are in use.
 //!
 //! Most documents of a large application resemble each other and are rarely read. So neighbours are
-//! stored together in compressed pages. A page is unpacked when one of its documents is read, and
-//! the pages read last stay unpacked as well. The application can have the values of some documents
-//! kept on the [shelf](crate::shelf) instead.
+//! stored together in compressed pages. A page is decompressed when one of its documents is read,
+//! and unpacked when they are listed. The latest results of both are cached. The application can
+//! have the values of some documents kept on the [shelf](crate::shelf) instead.
 
 mod builder;
 mod cursor;
@@ -25,13 +25,14 @@ use quick_cache::sync::Cache;
 pub(crate) use builder::Builder;
 pub(crate) use cursor::{Cursor, Listing};
 use page::{Page, divide, size};
+use run::Run;
 use shelved::Shelved;
 pub(crate) use shelved::{Equals, MAX_EQUALS};
 
 use crate::Index;
 use crate::shelf::Shelf;
 
-/// Approximate size of the cache of unpacked pages, in bytes.
+/// Approximate size of each of the two caches of pages, in bytes.
 const CACHE_BYTES: u64 = 8 * 1024 * 1024;
 /// Size in bytes below which a page is merged with the one before it.
 const MERGE_SIZE: usize = page::SIZE / 4;
@@ -63,6 +64,8 @@ pub(crate) struct Documents {
     len: usize,
     numbers: u64,
     unpacked: Cache<u64, Arc<[KeyedDocument]>, Weight>,
+    /// Pages from which only single documents were read. Unpacking would cost several times as much.
+    decompressed: Cache<u64, Run, Weight>,
 }
 
 #[derive(Clone)]
@@ -76,6 +79,12 @@ impl Weighter<u64, Arc<[KeyedDocument]>> for Weight {
     }
 }
 
+impl Weighter<u64, Run> for Weight {
+    fn weight(&self, _: &u64, run: &Run) -> u64 {
+        run.memory().max(1) as u64
+    }
+}
+
 impl Default for Documents {
     fn default() -> Self {
         Self::new(None)
@@ -86,15 +95,31 @@ impl Documents {
     pub(crate) fn new(shelf: Option<Arc<Shelf>>) -> Self {
         let unpacked =
             Cache::with_weighter(CACHE_BYTES as usize / (2 * page::SIZE), CACHE_BYTES, Weight);
+        let decompressed =
+            Cache::with_weighter(CACHE_BYTES as usize / page::SIZE, CACHE_BYTES, Weight);
         let shelved = Shelved::new(shelf);
-        Self { pages: BTreeMap::new(), memory: 0, shelved, len: 0, numbers: 0, unpacked }
+        Self {
+            pages: BTreeMap::new(),
+            memory: 0,
+            shelved,
+            len: 0,
+            numbers: 0,
+            unpacked,
+            decompressed,
+        }
     }
 
-    /// A copy that shares the contents of pages. It has its own cache, because both give the same
+    /// A copy that shares the contents of pages. It has its own caches, because both give the same
     /// numbers to their new pages.
     pub(crate) fn fork(&self) -> Self {
-        let unpacked = Self::default().unpacked;
-        Self { pages: self.pages.clone(), shelved: self.shelved.clone(), unpacked, ..*self }
+        let Self { unpacked, decompressed, .. } = Self::default();
+        Self {
+            pages: self.pages.clone(),
+            shelved: self.shelved.clone(),
+            unpacked,
+            decompressed,
+            ..*self
+        }
     }
 
     /// Approximate memory of the documents without the cache, in bytes.
@@ -124,7 +149,18 @@ impl Documents {
 
     fn in_page(&self, key: &str) -> Option<Document> {
         let (_, page) = self.page(key)?;
-        page.get(key, |page| self.unpack(page))
+        page.get(key, |packed| {
+            if let Some(all) = self.unpacked.get(&page.number) {
+                let at = all.binary_search_by(|(known, _)| (**known).cmp(key)).ok()?;
+                return Some(all[at].1.clone());
+            }
+            let run = self.decompressed.get(&page.number).unwrap_or_else(|| {
+                let run = packed.decompressed();
+                self.decompressed.insert(page.number, run.clone());
+                run
+            });
+            run.find(key)?
+        })
     }
 
     /// Writes a document.
@@ -271,6 +307,7 @@ impl Documents {
         self.memory -= page.memory();
         let documents = self.all(&page);
         self.unpacked.remove(&page.number);
+        self.decompressed.remove(&page.number);
         Some(documents)
     }
 

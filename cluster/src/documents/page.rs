@@ -67,24 +67,18 @@ impl Page {
         self.fresh.size() >= MAX_UNPACKED || self.fresh.len() >= self.packed.len() / 2 + 16
     }
 
-    /// The document with a key. `unpacked` returns the packed documents.
+    /// The document with a key. `find` looks it up in the packed run.
     pub(super) fn get(
         &self,
         key: &str,
-        unpacked: impl FnOnce(&Self) -> Arc<[KeyedDocument]>,
+        find: impl FnOnce(&Run) -> Option<Document>,
     ) -> Option<Document> {
-        if self.fresh.may_have(key) {
-            let entries = self.fresh.entries();
-            if let Ok(at) = entries.binary_search_by(|(known, _)| (**known).cmp(key)) {
-                return entries[at].1.clone();
-            }
+        if self.fresh.may_have(key)
+            && let Some(found) = self.fresh.find(key)
+        {
+            return found;
         }
-        if !self.packed.may_have(key) {
-            return None;
-        }
-        let documents = unpacked(self);
-        let at = documents.binary_search_by(|(known, _)| (**known).cmp(key)).ok()?;
-        Some(documents[at].1.clone())
+        self.packed.may_have(key).then(|| find(&self.packed))?
     }
 
     /// Writes or removes a document. `existed` tells whether it is in the page.

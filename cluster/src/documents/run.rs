@@ -79,21 +79,32 @@ impl Run {
 
     /// Decodes all entries. Their values share the memory that they are decoded from.
     pub(super) fn entries(&self) -> Vec<Entry> {
-        let mut input = Input { bytes: self.unpack(), at: 0 };
-        let mut entries: Vec<Entry> = Vec::with_capacity(self.marks.len());
-        let (mut key, mut revision) = (Vec::new(), 0_u64);
-        for _ in 0..self.marks.len() {
-            key.truncate(input.number() as usize);
-            key.extend_from_slice(input.borrowed());
-            let document = input.number().checked_sub(1).map(|change| {
-                revision =
-                    revision.wrapping_add(((change >> 1) ^ (change & 1).wrapping_neg()) as Index);
-                Document { revision, value: input.text() }
-            });
-            let text = std::str::from_utf8(&key).expect("keys that were texts are texts");
-            entries.push((Arc::from(text), document));
+        let bytes = self.unpack();
+        let mut input = Input::new(&bytes);
+        let entry = |_| {
+            let document = input.entry().map(|value| input.document(&bytes, value));
+            let key = std::str::from_utf8(&input.key).expect("keys were written as UTF-8");
+            (Arc::from(key), document)
+        };
+        (0..self.len()).map(entry).collect()
+    }
+
+    /// Decodes the entry with a key, without the cost of building the others.
+    pub(super) fn find(&self, key: &str) -> Option<Option<Document>> {
+        let (bytes, wanted) = (self.unpack(), mark(key));
+        let mut input = Input::new(&bytes);
+        for mark in &*self.marks {
+            let value = input.entry();
+            if *mark == wanted && input.key == key.as_bytes() {
+                return Some(value.map(|value| input.document(&bytes, value)));
+            }
         }
-        entries
+        None
+    }
+
+    /// The same run without compression.
+    pub(super) fn decompressed(&self) -> Self {
+        Self { bytes: self.unpack(), unpacked: None, ..self.clone() }
     }
 
     fn unpack(&self) -> Bytes {
@@ -159,13 +170,36 @@ fn text(bytes: &mut Vec<u8>, text: &[u8]) {
     bytes.extend_from_slice(text);
 }
 
-/// Reads what [`number`] and [`text`] wrote.
-struct Input {
-    bytes: Bytes,
+/// Reads what [`Run::write`] wrote.
+struct Input<'a> {
+    bytes: &'a [u8],
     at: usize,
+    /// The key and the revision that were read last.
+    key: Vec<u8>,
+    revision: Index,
 }
 
-impl Input {
+impl<'a> Input<'a> {
+    fn new(bytes: &'a [u8]) -> Self {
+        Self { bytes, at: 0, key: Vec::new(), revision: 0 }
+    }
+
+    /// Advances to the next entry, and returns its value unless it is a removal.
+    #[inline]
+    fn entry(&mut self) -> Option<&'a [u8]> {
+        let (shared, rest) = (self.number() as usize, self.text());
+        self.key.truncate(shared);
+        self.key.extend_from_slice(rest);
+        let change = self.number().checked_sub(1)?;
+        self.revision = self.revision.wrapping_add((change >> 1) ^ (change & 1).wrapping_neg());
+        Some(self.text())
+    }
+
+    fn document(&self, owner: &Bytes, value: &[u8]) -> Document {
+        Document { revision: self.revision, value: owner.slice_ref(value) }
+    }
+
+    #[inline]
     fn number(&mut self) -> u64 {
         let mut number = 0;
         for shift in (0..64).step_by(7) {
@@ -179,15 +213,11 @@ impl Input {
         number
     }
 
-    fn borrowed(&mut self) -> &[u8] {
+    #[inline]
+    fn text(&mut self) -> &'a [u8] {
         let length = self.number() as usize;
         self.at += length;
         &self.bytes[self.at - length..self.at]
-    }
-
-    fn text(&mut self) -> Bytes {
-        let length = self.borrowed().len();
-        self.bytes.slice(self.at - length..self.at)
     }
 }
 
@@ -245,6 +275,11 @@ mod tests {
             let entries: Vec<Entry> = all.into_iter().map(|(key, document)| entry(&key, document)).collect();
             prop_assert_eq!(&Run::write(&entries).entries(), &entries);
             prop_assert_eq!(&Run::pack(&entries).entries(), &entries);
+            let run = Run::pack(&entries).decompressed();
+            for (key, document) in entries {
+                prop_assert_eq!(run.find(&key), Some(document));
+                prop_assert_eq!(run.find(&format!("{key}z")), None);
+            }
         }
     }
 }
