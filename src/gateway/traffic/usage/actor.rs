@@ -15,9 +15,10 @@ use serde::Serialize;
 use tokio::time::Instant;
 
 use super::cluster_store::ClusterStore;
+use super::demand::REVIEW_INTERVAL;
 use super::inbox::PlanInbox;
 use super::lease_store::LeaseStore;
-use super::leases::{Leases, REVIEW_INTERVAL};
+use super::leases::{Leases, Urgency};
 use super::ledger::Ledger;
 use super::pacing::Pacing;
 use super::round;
@@ -28,6 +29,8 @@ use turnpike_observe::plan_metrics::CutOff;
 /// Average interval between commits of leases on one node, for each member of the cluster: together
 /// the members make fewer than twenty in a second.
 const COMMIT_INTERVAL: Duration = Duration::from_millis(55);
+/// The same while occasional callers are waiting.
+const URGENT_INTERVAL: Duration = Duration::from_millis(4);
 /// Time without an answer after which a plan counts as cut off from leases.
 const CUT_OFF_AFTER: Duration = Duration::from_secs(2);
 /// Delay before another attempt to take leases while the open day is not settled, or to close while
@@ -43,10 +46,11 @@ pub(super) struct PlanActor {
     /// Removes a key from the registry, unless it is in use. Returns whether it did.
     forget: Box<dyn Fn(&ApiKeyId) -> bool + Send>,
     leases: Leases,
-    /// Whether leases are being taken, or will be after a delay.
+    /// Whether leases are being taken.
     is_renewing: bool,
     renewing_since: Instant,
-    pacing: Pacing,
+    /// The usual and the urgent pace of commits, each with whether it has scheduled one.
+    pacings: [(Pacing, bool); 2],
     rounds: u64,
     cut_off: CutOff,
 }
@@ -111,15 +115,17 @@ impl PlanActor {
             leases: Leases::default(),
             is_renewing: false,
             renewing_since: Instant::now(),
-            pacing: Pacing::new(),
+            pacings: [(Pacing::new(), false), (Pacing::new(), false)],
             rounds: 0,
             cut_off: CutOff::default(),
         }
     }
 
     fn read_inbox(&mut self, context: &mut Context<Self>) {
+        // Taken first, so that each of these keys has been added.
+        let wanting = self.inbox.take_wanting();
         self.inbox.take_added().into_iter().for_each(|quota| self.leases.add(quota));
-        self.inbox.take_wanting().into_iter().for_each(|quota| self.leases.want(quota));
+        wanting.into_iter().for_each(|quota| self.leases.want(quota));
         self.leases.add_pending(self.inbox.take_returned());
         if self.inbox.take_changed() {
             let changes = self.leases.take_pending();
@@ -135,13 +141,23 @@ impl PlanActor {
     /// Schedules the next commit of leases, if a key wants tokens.
     fn plan_renewal(&mut self, context: &mut Context<Self>) {
         let Some(store) = self.store.upgrade() else { return };
-        if self.is_renewing || !self.leases.is_wanting() {
+        let (index, interval) = match self.leases.urgency() {
+            Urgency::Later => return,
+            Urgency::Soon => (0, COMMIT_INTERVAL),
+            Urgency::Now => (1, URGENT_INTERVAL),
+        };
+        let (pacing, is_scheduled) = &mut self.pacings[index];
+        if self.is_renewing || std::mem::replace(is_scheduled, true) {
             return;
         }
-        self.is_renewing = true;
-        self.renewing_since = Instant::now();
-        let interval = COMMIT_INTERVAL * u32::try_from(store.nodes()).unwrap_or(u32::MAX);
-        context.run_later(self.pacing.reserve(interval), Self::renew);
+        let interval = interval * u32::try_from(store.nodes()).unwrap_or(u32::MAX);
+        context.run_later(pacing.reserve(interval), move |actor, context| {
+            actor.pacings[index].1 = false;
+            if !actor.is_renewing && actor.leases.is_wanting() {
+                (actor.is_renewing, actor.renewing_since) = (true, Instant::now());
+                actor.renew(context);
+            }
+        });
     }
 
     fn renew(&mut self, context: &mut Context<Self>) {
@@ -158,7 +174,7 @@ impl PlanActor {
         context.spawn(renewal.into_actor(self).map(move |is_available, actor, context| {
             // Nodes whose leases conflicted with this one need the time to try again. Otherwise the
             // node with the fastest commits would always win.
-            actor.pacing.pause(allowance / 2);
+            actor.pacings.iter_mut().for_each(|(pacing, _)| pacing.pause(allowance / 2));
             actor.cut_off.set(!is_available);
             actor.leases.renewed();
             actor.is_renewing = false;
@@ -185,6 +201,7 @@ impl PlanActor {
             }
         }
         self.record(changes, context);
+        self.plan_renewal(context);
     }
 
     /// Finds out whether leases can be had again, where no key wants any just now.

@@ -17,10 +17,9 @@ pub(super) struct PlanHandle {
 }
 
 impl PlanHandle {
-    /// A key has come into use.
+    /// A key has come into use. The actor reads this when it next runs.
     pub(super) fn add_key(&self, quota: &Arc<LocalQuota>) {
         self.inbox.add_key(quota);
-        self.wake();
     }
 
     /// A key needs more tokens.

@@ -16,7 +16,7 @@ use super::day::Day;
 use super::handle::PlanHandle;
 use super::last_use::UseTracker;
 use super::leased_tokens::Taken;
-use super::limits::Rate;
+use super::limits::{Limits, Rate};
 use super::local_quota::LocalQuota;
 use super::local_tokens::LocalTokens;
 use super::rate_limiter::RateLimiter;
@@ -205,8 +205,9 @@ impl PlanKey {
         self.catalog.read(|documents| documents.exists(&membership))
     }
 
-    fn want_tokens(&self) {
-        if !self.quota.is_wanting.swap(true, Ordering::AcqRel) {
+    /// Tells the actor, unless the flag shows that it was told.
+    fn want_tokens(&self, was_told: &AtomicBool) {
+        if !was_told.swap(true, Ordering::AcqRel) {
             self.plan.want_tokens(&self.quota);
         }
     }
@@ -215,14 +216,13 @@ impl PlanKey {
     fn take(&self, day: Day) -> bool {
         let taken = self.quota.tokens.take(day);
         if taken == Taken::Low {
-            self.want_tokens();
+            self.want_tokens(&self.quota.is_wanting);
         }
         taken != Taken::Nothing
     }
 
     /// Counts a request against the quota.
-    async fn spend(&self) -> Result<(), Denied> {
-        let limits = self.quota.limits.load();
+    async fn spend(&self, limits: &Limits) -> Result<(), Denied> {
         if limits.plan.quota.is_none() {
             self.quota.unrecorded.add(self.calendar.today());
             return Ok(());
@@ -236,7 +236,7 @@ impl PlanKey {
             return Ok(());
         }
         limits.metrics.waited();
-        let result = self.wait_for_token().await;
+        let result = Box::pin(self.wait_for_token()).await;
         if result == Err(Denied::Unknown) && serves_anyway {
             let until = self.calendar.now().saturating_add(SKIP_WAIT);
             self.skip_wait_until.store(until, Ordering::Relaxed);
@@ -278,7 +278,7 @@ impl PlanKey {
             if self.is_gone.load(Ordering::Acquire) && !self.is_member() {
                 return Err(Denied::Gone);
             }
-            self.want_tokens();
+            self.want_tokens(&self.quota.is_starved);
             settled.await;
         }
     }
@@ -382,8 +382,8 @@ impl KeyAccess {
     /// Counts a request against the quota, if the plan has one. Waits for a moment where this node
     /// has no tokens and the quota may have some.
     pub async fn spend(&self) -> Result<(), Denied> {
-        let result = self.plan_key.spend().await;
         let limits = self.plan_key.quota.limits.load();
+        let result = self.plan_key.spend(&limits).await;
         match &result {
             Ok(()) => limits.metrics.allowed(),
             Err(Denied::Quota) => limits.metrics.refused(),

@@ -4,13 +4,15 @@ use std::cell::RefCell;
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use smallvec::SmallVec;
+
 use super::enrollment::{Enrollment, Holder, NotEnrolled};
 use super::key_access::KeyAccess;
 use super::registry::PlanRegistry;
 use turnpike_model::id::{ApiId, StageName};
 
-/// Maximum number of keys that a worker remembers.
-const MAX_KEYS: usize = 100_000;
+/// Maximum number of keys that a worker remembers. A key counts once for each stage.
+const MAX_KEYS: usize = 200_000;
 /// Number of keys up to which those whose access was revoked may stay. They hold the state of their
 /// plans, deleted ones too.
 const MIN_KEYS: usize = 64;
@@ -22,17 +24,15 @@ pub struct KeyCache {
     enrollment: Enrollment,
 }
 
-/// What keys may do, by their values.
+/// An API, a stage and a key's value. The usual ones are stored inside the table, because with many
+/// keys, each further pointer is a cache miss.
+type Name = SmallVec<[u8; 64]>;
+
+/// What keys may do.
 struct Known {
-    keys: HashMap<String, Vec<Cached>>,
+    keys: HashMap<Name, Arc<KeyAccess>>,
     /// Number of keys at which room is made before another one is added.
     limit: usize,
-}
-
-struct Cached {
-    api: ApiId,
-    stage: StageName,
-    access: Arc<KeyAccess>,
 }
 
 impl KeyCache {
@@ -64,34 +64,29 @@ impl KeyCache {
         stage: &StageName,
     ) -> Result<Option<Arc<KeyAccess>>, turnpike_catalog::Error> {
         let mut known = self.known.borrow_mut();
-        let is_for_stage = |one: &Cached| one.stage == *stage && one.api == *api;
-        let found = known.keys.get(value).and_then(|all| all.iter().find(|one| is_for_stage(one)));
-        if let Some(found) = found.filter(|found| found.access.is_current()) {
-            return Ok(Some(Arc::clone(&found.access)));
+        let mut name = Name::new();
+        // Neither an API's ID nor a stage's name contains a slash.
+        for part in [api.as_str(), "/", stage.as_str(), "/", value] {
+            name.extend_from_slice(part.as_bytes());
+        }
+        if let Some(found) = known.keys.get(&name).filter(|found| found.is_current()) {
+            return Ok(Some(Arc::clone(found)));
         }
         let access = self.registry.look_up(value, api, stage)?;
         let Some(access) = access else { return Ok(None) };
-        if known.keys.len() >= known.limit && !known.keys.contains_key(value) {
+        if known.keys.len() >= known.limit && !known.keys.contains_key(&name) {
             known.make_room();
         }
-        let all = known.keys.entry(value.to_owned()).or_default();
-        all.retain(|one| one.access.is_current() && !is_for_stage(one));
-        let cached = Cached { api: api.clone(), stage: stage.clone(), access: Arc::clone(&access) };
-        all.push(cached);
+        known.keys.insert(name, Arc::clone(&access));
         Ok(Some(access))
     }
 }
 
 impl Known {
-    /// Removes the keys whose access has been revoked, and all keys if that is not enough.
+    /// Removes the keys whose access has been revoked, and others at random if that is not enough.
     fn make_room(&mut self) {
-        self.keys.retain(|_, all| {
-            all.retain(|one| one.access.is_current());
-            !all.is_empty()
-        });
-        if self.keys.len() > MAX_KEYS / 2 {
-            self.keys.clear();
-        }
+        let mut room = 0..MAX_KEYS / 8 * 7;
+        self.keys.retain(|_, access| access.is_current() && room.next().is_some());
         self.limit = next_limit(self.keys.len());
     }
 }

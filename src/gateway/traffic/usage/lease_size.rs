@@ -4,7 +4,7 @@
 //! let all nodes reach the end of the quota together.
 
 /// Time that a lease should last, in seconds.
-const LEASE_SECONDS: f64 = 2.0;
+pub(super) const LEASE_SECONDS: f64 = 2.0;
 /// Tokens in the first lease, while the demand is not known.
 const FIRST_LEASE: u64 = 64;
 /// Divisor of a quota that gives the maximum of tokens lost by crashes: a hundredth, for as many

@@ -5,38 +5,49 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
 use super::day::Day;
+use super::demand::{Demand, REVIEW_INTERVAL, Terms};
+use super::ledger::MAX_BATCH;
 use super::local_quota::LocalQuota;
 use super::renewal::LeaseRequest;
 use super::unsettled::Unsettled;
 use super::usage_changes::{Batch, UsageChange};
 use turnpike_model::id::ApiKeyId;
 
-/// Interval between reviews of all keys: whether they idle, and how much they spend.
-pub(super) const REVIEW_INTERVAL: Duration = Duration::from_secs(1);
-/// Maximum number of leases in a commit.
-const MAX_BATCH: usize = 500;
-/// Time after which an unused key is forgotten.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(600);
-/// Demand for which a node keeps tokens, in seconds. It gives back the others.
-const KEPT_SECONDS: f64 = 5.0;
-/// Least demand that is assumed of a key that has come into use since the last review, in tokens
-/// per second.
-const INITIAL_DEMAND: u32 = 32;
+/// Number of reviews after which an unused key is forgotten.
+const IDLE_REVIEWS: u32 = 600;
+/// An idle key among many gets the checks that take locks in one of this many reviews.
+const THOROUGH_EVERY: u32 = 16;
+/// Maximum number of keys that keep a reserve. A node that stops must have the time to return all.
+pub(super) const MAX_RESERVES: usize = 100_000;
 /// Maximum time after a withdrawal of a key's tokens in which no lease is asked for.
 const WITHDRAWAL_PAUSE: Duration = Duration::from_millis(300);
-/// Weight of the latest review in the moving average of a key's demand.
-const DEMAND_WEIGHT: f64 = 0.5;
+
+/// When the keys that want tokens need their commit.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Urgency {
+    /// Their tokens last until the next review.
+    #[default]
+    Later,
+    /// At the usual pace of commits.
+    Soon,
+    /// An occasional caller among many is waiting.
+    Now,
+}
 
 /// The keys of a plan that are in use, and what is under way for them.
 #[derive(Default)]
 pub(super) struct Leases {
     keys: HashMap<ApiKeyId, TrackedKey>,
     wanting: HashMap<ApiKeyId, Arc<LocalQuota>>,
+    urgency: Urgency,
+    /// Number of keys that were used in the last minutes.
+    active: usize,
     is_recording: bool,
     /// The batch that could not be recorded yet. Nothing is recorded before it.
     unfinished: Option<Batch>,
@@ -52,9 +63,11 @@ pub(super) struct Leases {
 struct TrackedKey {
     quota: Arc<LocalQuota>,
     spent: u64,
-    /// Tokens per second, as a moving average.
-    demand: Option<f64>,
-    last_used: Instant,
+    demand: Demand,
+    /// When its last lease was asked for.
+    asked: Option<Instant>,
+    /// Whether another node has run out of tokens since then, so that the key keeps no reserve.
+    is_recalled: bool,
     /// When leases may be asked for again.
     paused_until: Option<Instant>,
 }
@@ -64,8 +77,15 @@ impl Leases {
     pub(super) fn add(&mut self, quota: Arc<LocalQuota>) {
         let spent = quota.tokens.spent();
         let key = quota.key.clone();
-        let last_used = Instant::now();
-        let tracked = TrackedKey { quota, spent, demand: None, last_used, paused_until: None };
+        let tracked = TrackedKey {
+            quota,
+            spent,
+            demand: Demand::default(),
+            asked: None,
+            is_recalled: false,
+            paused_until: None,
+        };
+        self.active += 1;
         self.keys.insert(key, tracked);
     }
 
@@ -73,15 +93,20 @@ impl Leases {
         self.allowance = allowance;
     }
 
-    /// Factor by which leases last longer where commits are slow. The nodes' commits for one key
-    /// would otherwise overlap and conflict most of the time.
-    fn stretch(&self) -> f64 {
-        1.0 + 2.0 * self.allowance.as_secs_f64()
+    fn terms(&self) -> Terms {
+        Terms::new(self.active, self.allowance)
     }
 
     /// Notes that a key wants tokens.
     pub(super) fn want(&mut self, quota: Arc<LocalQuota>) {
+        let urgency =
+            self.keys.get(&quota.key).map_or(Urgency::Soon, |it| it.urgency(self.terms()));
+        self.urgency = self.urgency.max(urgency);
         self.wanting.insert(quota.key.clone(), quota);
+    }
+
+    pub(super) fn urgency(&self) -> Urgency {
+        self.urgency
     }
 
     /// Whether a key wants tokens.
@@ -91,6 +116,7 @@ impl Leases {
 
     /// The leases to ask for now. They count as under way until [`Leases::renewed`].
     pub(super) fn requests(&mut self, today: Day) -> Vec<LeaseRequest> {
+        self.urgency = Urgency::Later;
         if self.is_closing {
             return Vec::new();
         }
@@ -98,25 +124,27 @@ impl Leases {
         // Tokens of another day are given back first.
         let old = self.wanting.values().filter(|quota| quota.tokens.unspent().0 != today);
         self.pending.extend(old.filter_map(|quota| give_back(quota, 0)));
-        let mut keys: Vec<ApiKeyId> =
-            self.wanting.keys().filter(|key| !self.is_paused(key)).cloned().collect();
+        let ready = self.wanting.iter().filter(|(key, _)| !self.is_paused(key));
+        let mut keys =
+            Vec::from_iter(ready.map(|(key, quota)| (!quota.has_waiters(), key.clone())));
         keys.sort_unstable();
-        keys.truncate(MAX_BATCH);
-        keys.iter().filter_map(|key| self.request(key)).collect()
+        if keys.len() > MAX_BATCH {
+            self.urgency = Urgency::Now;
+        } else if keys.len() < self.wanting.len() {
+            self.urgency = Urgency::Soon;
+        }
+        keys.iter().take(MAX_BATCH).filter_map(|(_, key)| self.request(key)).collect()
     }
 
     fn request(&mut self, key: &ApiKeyId) -> Option<LeaseRequest> {
-        let quota = Unsettled::new(&self.wanting.remove(key)?);
-        let demand = self.keys.get(key).and_then(|tracked| {
-            // A demand that has risen since the last review counts at once.
-            let since = quota.tokens.spent().saturating_sub(tracked.spent) as f64;
-            let latest = since / REVIEW_INTERVAL.as_secs_f64();
-            tracked
-                .demand
-                .map(|demand| demand.max(latest))
-                .or((since > 0.0).then_some(latest.max(f64::from(INITIAL_DEMAND))))
+        let (quota, terms) = (Unsettled::new(&self.wanting.remove(key)?), self.terms());
+        // The lease is on its way, so requests that start to wait need not ask again.
+        quota.is_starved.store(true, Ordering::Release);
+        let demand = self.keys.get_mut(key).and_then(|tracked| {
+            (tracked.asked, tracked.is_recalled) = (Some(Instant::now()), false);
+            tracked.demand.to_lease(tracked.spent_lately(), terms)
         });
-        Some(LeaseRequest { quota, demand: demand.map(|demand| demand * self.stretch()) })
+        Some(LeaseRequest { quota, demand })
     }
 
     /// Notes that the leases that were asked for have been granted or refused.
@@ -127,18 +155,25 @@ impl Leases {
     /// Reviews all keys. Returns changes to record now, if nothing else is being recorded: idle
     /// tokens to give back, and requests that were served without a token.
     pub(super) fn review(&mut self, today: Day) -> Vec<UsageChange> {
-        let (can_record, stretch) = (self.can_record(), self.stretch());
-        let mut changes = Vec::new();
+        let (can_record, terms) = (self.can_record(), self.terms());
+        let (mut changes, mut reserves) = (Vec::new(), 0);
+        self.active = 0;
         for tracked in self.keys.values_mut() {
-            let keep = tracked.review(today, stretch);
-            if can_record {
-                let quota = &tracked.quota;
-                if quota.tokens.unspent().1 > keep {
-                    changes.extend(give_back(quota, keep));
-                }
+            let keep = tracked.review(today, terms, reserves < MAX_RESERVES);
+            let TrackedKey { quota, demand, .. } = tracked;
+            self.active += usize::from(demand.is_active());
+            let unspent = quota.tokens.unspent().1;
+            reserves += usize::from(unspent.min(keep) > 0);
+            if can_record && unspent > keep {
+                changes.extend(give_back(quota, keep));
+            }
+            if can_record && (!terms.has_reserves() || demand.idle.is_multiple_of(THOROUGH_EVERY)) {
                 changes.extend(unrecorded(quota));
                 changes.extend(give_back_stale(quota));
             }
+        }
+        if self.is_wanting() {
+            self.urgency = self.urgency.max(Urgency::Soon);
         }
         if can_record {
             changes.append(&mut self.pending);
@@ -179,12 +214,14 @@ impl Leases {
 
     /// Whether this node has no tokens of a key, and none are on their way in or out.
     pub(super) fn is_free_of(&self, key: &ApiKeyId) -> bool {
-        let is_empty = self.keys.get(key).is_none_or(|tracked| tracked.quota.is_empty());
-        is_empty && !self.is_renewing && self.can_record() && self.pending.is_empty()
+        let is_free =
+            |quota: &LocalQuota| quota.settlement.observe(|| quota.is_empty()) == (true, true);
+        self.keys.get(key).is_none_or(|tracked| is_free(&tracked.quota))
     }
 
     /// Gives back the tokens of a key that another node can have: half, or all if they idle.
-    pub(super) fn spare(&self, key: &ApiKeyId) -> Option<UsageChange> {
+    pub(super) fn spare(&mut self, key: &ApiKeyId) -> Option<UsageChange> {
+        self.keys.get_mut(key)?.is_recalled = true;
         let TrackedKey { quota, spent, .. } = self.keys.get(key).filter(|_| self.can_record())?;
         let is_idle = quota.tokens.spent() == *spent;
         give_back(quota, if is_idle { 0 } else { quota.tokens.unspent().1 / 2 })
@@ -240,7 +277,8 @@ impl Leases {
     /// Keys that were not used for long, and of which this node has no tokens.
     pub(super) fn idle_keys(&self) -> Vec<ApiKeyId> {
         let is_idle = |tracked: &&TrackedKey| {
-            tracked.last_used.elapsed() > IDLE_TIMEOUT && tracked.quota.is_empty()
+            let idle = tracked.demand.idle;
+            idle > IDLE_REVIEWS && idle.is_multiple_of(THOROUGH_EVERY) && tracked.quota.is_empty()
         };
         self.keys.values().filter(is_idle).map(|tracked| tracked.quota.key.clone()).collect()
     }
@@ -263,19 +301,33 @@ impl Leases {
 }
 
 impl TrackedKey {
-    /// Updates demand and last use. Returns how many tokens to keep.
-    fn review(&mut self, today: Day, stretch: f64) -> u64 {
-        let before = std::mem::replace(&mut self.spent, self.quota.tokens.spent());
-        let spent = self.spent - before;
-        let latest = spent as f64 / REVIEW_INTERVAL.as_secs_f64();
-        let demand =
-            self.demand.map_or(latest, |demand| demand + DEMAND_WEIGHT * (latest - demand));
-        self.demand = Some(demand);
-        if spent > 0 || self.quota.unrecorded.is_counting() {
-            self.last_used = Instant::now();
+    /// Number of tokens that were spent since the last review.
+    fn spent_lately(&self) -> u64 {
+        self.quota.tokens.spent().saturating_sub(self.spent)
+    }
+
+    /// Updates the demand. Returns how many tokens to keep.
+    fn review(&mut self, today: Day, terms: Terms, has_room: bool) -> u64 {
+        let spent = self.spent_lately();
+        self.spent += spent;
+        self.demand.review(spent, spent > 0 || self.quota.unrecorded.is_counting(), terms);
+        let terms = if has_room && !self.is_recalled { terms } else { terms.without_reserves() };
+        if self.quota.tokens.unspent().0 == today { self.demand.kept(spent, terms) } else { 0 }
+    }
+
+    fn urgency(&self, terms: Terms) -> Urgency {
+        let has_waiters = self.quota.has_waiters();
+        if !terms.has_reserves() {
+            Urgency::Soon
+        } else if has_waiters && self.asked.is_none_or(|asked| asked.elapsed() >= REVIEW_INTERVAL) {
+            Urgency::Now
+        } else if !has_waiters
+            && self.demand.is_covered_by(self.quota.tokens.unspent().1, self.spent_lately(), terms)
+        {
+            Urgency::Later
+        } else {
+            Urgency::Soon
         }
-        let is_of_today = self.quota.tokens.unspent().0 == today;
-        if spent > 0 && is_of_today { (demand * stretch * KEPT_SECONDS).ceil() as u64 } else { 0 }
     }
 }
 

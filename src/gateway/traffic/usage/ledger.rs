@@ -5,12 +5,18 @@ use std::time::Duration;
 use time::Date;
 
 use super::lease_store::LeaseStore;
-use turnpike_catalog::{Edit, keys};
+use turnpike_catalog::{Documents, Edit, keys};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
 use turnpike_model::rest::usage::month;
 
 /// Maximum number of attempts at a commit that conflicts with those of other nodes.
 pub(super) const MAX_ATTEMPTS: u32 = 30;
+/// Maximum number of keys in a commit.
+pub(super) const MAX_BATCH: usize = 500;
+/// Maximum number of keys whose commits run at the same time, after a conflict has split their batch.
+pub(super) const MAX_SPLIT: usize = 64;
+/// Number of attempts at a whole batch. After them, each key gets its own commit, which conflicts less.
+pub(super) const WHOLE_ATTEMPTS: u32 = 2;
 /// Number of months before the current one whose usage is kept: usage can be asked for over ninety
 /// days.
 const KEPT_MONTHS: u32 = 4;
@@ -39,12 +45,19 @@ impl<S: LeaseStore> Ledger<'_, S> {
     }
 
     /// Adds the deletion of old months to the edit that begins a key's new month.
-    pub(super) fn discard_old(&self, mut edit: Edit, key: &ApiKeyId, today: Date) -> Edit {
+    pub(super) fn discard_old(
+        &self,
+        documents: &Documents<'_>,
+        mut edit: Edit,
+        key: &ApiKeyId,
+        today: Date,
+    ) -> Edit {
         let mut first = month(today);
         for age in 1..=MAX_MONTH_AGE {
             first = month(first.previous_day().unwrap_or(first));
-            if age > KEPT_MONTHS {
-                edit = edit.discard(&keys::usage(self.plan, key, first));
+            let old = (age > KEPT_MONTHS).then(|| keys::usage(self.plan, key, first));
+            if let Some(old) = old.filter(|old| documents.exists(old)) {
+                edit = edit.discard(&old);
             }
         }
         edit

@@ -26,6 +26,8 @@ pub(super) struct LocalQuota {
     pub(super) settlement: Settlement,
     /// Whether the plan's actor has been asked for more tokens.
     pub(super) is_wanting: AtomicBool,
+    /// Whether it has also been told that requests are waiting.
+    pub(super) is_starved: AtomicBool,
     /// Whether this process has taken a lease of it. Until then, what is recorded as held by this
     /// node was held by a process before.
     pub(super) has_leased: AtomicBool,
@@ -58,6 +60,7 @@ impl LocalQuota {
             unrecorded: UnrecordedRequests::default(),
             settlement: Settlement::default(),
             is_wanting: AtomicBool::new(false),
+            is_starved: AtomicBool::new(false),
             has_leased: AtomicBool::new(false),
             exhausted: AtomicU64::new(0),
             waiting: AtomicUsize::new(0),
@@ -129,9 +132,14 @@ impl LocalQuota {
         self.exhausted.load(Ordering::Acquire) == u64::from(day) + 1
     }
 
+    pub(super) fn has_waiters(&self) -> bool {
+        self.waiting.load(Ordering::Relaxed) > 0
+    }
+
     /// Lets waiting requests check again.
     pub(super) fn notify_waiters(&self) {
         self.is_wanting.store(false, Ordering::Release);
+        self.is_starved.store(false, Ordering::Release);
         self.settled.notify_waiters();
     }
 }

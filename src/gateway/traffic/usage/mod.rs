@@ -5,7 +5,7 @@
 //!
 //! A quota of Q lets exactly Q requests through, on any number of nodes. A node spends only tokens
 //! that it holds. It gets them by a *lease*: a commit that counts them as used before anybody
-//! spends them ([`lease_size`] says how many). Unspent tokens are given back by another commit. A
+//! spends them ([`demand`] and [`lease_size`] say how many). Another commit returns unspent tokens. A
 //! node that dies takes its lease with it: fewer requests pass then, never more.
 //!
 //! Each plan that is in use on a node has an actor ([`actor`]), which makes the commits for all of
@@ -28,6 +28,7 @@ mod calendar;
 mod clocks;
 mod cluster_store;
 mod day;
+mod demand;
 mod draw_messages;
 mod enrollment;
 mod handle;

@@ -14,8 +14,6 @@ use turnpike_model::id::{ApiKeyId, UsagePlanId};
 
 /// Timeout for an answer. A node that exceeds it has nothing to spare.
 const REPLY_TIMEOUT: Duration = Duration::from_millis(500);
-/// Maximum number of keys that other nodes are asked about at once.
-const MAX_KEYS: usize = 20;
 
 /// Asks a node to give back the tokens of a key's quota that it can spare. Answered when others can
 /// lease them: whether there were any.
@@ -59,7 +57,7 @@ pub(super) async fn ask_clocks(cluster: &Cluster, reading: Reading) -> ClockRepl
 pub(super) async fn recall(cluster: &Cluster, plan: &UsagePlanId, keys: &[&ApiKeyId]) -> bool {
     let others = &cluster.other_ids();
     let asked =
-        keys.iter().take(MAX_KEYS).map(|key| {
+        keys.iter().map(|key| {
             let message = RecallTokens { plan: plan.to_string(), key: key.to_string() };
             async move {
                 cluster.ask_each(others, &message, REPLY_TIMEOUT).await.into_values().any(|it| it)

@@ -14,6 +14,7 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use turnpike_cluster::{Cluster, Message, SendError};
 
 use super::draw_messages::{DrawThrottle, DrawTokens, Drawn, Visit};
+use super::limits::Rate;
 use super::local_tokens::{Drawing, LocalTokens};
 use super::membership::Membership;
 use super::shared_bucket::SharedBucket;
@@ -33,6 +34,9 @@ const RETRY_DELAY: Duration = Duration::from_millis(50);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 /// Maximum number of requests that wait for the same tokens.
 const MAX_WAITING: usize = 10_000;
+/// The part of a key's limit that all nodes together may draw without a need. A key that stays far
+/// below its limit then draws once in the tokens' lifetime.
+const SPARE_SHARE: f64 = 0.01;
 /// Number of buckets on a node above which idle ones are dropped.
 const MAX_IDLE_BUCKETS: usize = 10_000;
 
@@ -108,9 +112,10 @@ impl RateLimiter {
     ///
     /// Waits for a while where the bucket's owner can't be reached.
     pub(super) async fn take(&self, local: &LocalTokens) -> bool {
-        if local.take(self.0.now()) {
-            return true;
-        }
+        local.take(self.0.now()) || Box::pin(self.wait_for_token(local)).await
+    }
+
+    async fn wait_for_token(&self, local: &LocalTokens) -> bool {
         let Some(_waiter) = Waiter::join(&local.waiting, MAX_WAITING) else { return false };
         let deadline = Instant::now() + REQUEST_TIMEOUT + self.allowance();
         loop {
@@ -141,7 +146,11 @@ impl RateLimiter {
     async fn draw(&self, local: &LocalTokens) -> Option<()> {
         let before = self.0.now();
         let owner = self.0.membership.load().owner(&local.bucket);
-        let drawn = self.0.ask(owner, DrawTokens::next(local, before), Inner::draw).await?;
+        let mut ask = DrawTokens::next(local, before);
+        let Rate { per_second, burst } = local.rate;
+        let spare = per_second.min(burst as f64) * SPARE_SHARE / self.nodes() as f64;
+        ask.wanted = ask.wanted.max(spare as u64);
+        let drawn = self.0.ask(owner, ask, Inner::draw).await?;
         drawn.add_to(local, before, self.0.now());
         Some(())
     }

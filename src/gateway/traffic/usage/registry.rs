@@ -19,7 +19,7 @@ use super::inbox::PlanInbox;
 use super::key_access::{KeyAccess, PlanKey};
 use super::key_lookup::{Found, find};
 use super::last_use::{self, KeyUses, UseTracker};
-use super::leases::revoke_tokens;
+use super::leases::{MAX_RESERVES, revoke_tokens};
 use super::limits::Limits;
 use super::local_quota::LocalQuota;
 use super::usage_changes::CLOSE_TIMEOUT;
@@ -38,7 +38,9 @@ const REFRESH_INTERVAL: Duration = Duration::from_millis(250);
 const CLOCK_INTERVAL: Duration = Duration::from_secs(10);
 /// Time that a withdrawal or a usage report waits for a key's commits.
 const COMMIT_TIMEOUT: Duration = Duration::from_millis(500);
-/// Interval between checks of those commits.
+/// Time that a node that stops has for each key, in addition to [`CLOSE_TIMEOUT`].
+const CLOSE_PER_KEY: Duration = Duration::from_micros(150);
+/// Interval between checks of a key's commits.
 const COMMIT_POLL: Duration = Duration::from_millis(10);
 
 /// The usage plans and API keys that are in use on this node. Cheap to clone.
@@ -256,7 +258,10 @@ impl PlanRegistry {
         let closing =
             self.shared.actors().into_iter().map(|actor| async move { actor.send(Close).await });
         let closing = join_all(closing.collect::<Vec<_>>());
-        let within = CLOSE_TIMEOUT + self.shared.store.cluster.allowance();
+        let keys: usize = self.shared.plans.lock().values().map(|plan| plan.keys.len()).sum();
+        let within = CLOSE_TIMEOUT
+            + CLOSE_PER_KEY * keys.min(MAX_RESERVES) as u32
+            + self.shared.store.cluster.allowance();
         if tokio::time::timeout(within, closing).await.is_err() {
             tracing::warn!("failed to return all unused quota tokens within {within:?}");
         }

@@ -3,6 +3,7 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use futures_util::{StreamExt, stream};
 use time::Date;
 use tokio::time::Instant;
 
@@ -10,7 +11,7 @@ use super::balance::Proposal;
 use super::day::{Day, date};
 use super::lease_size::LeaseSizing;
 use super::lease_store::LeaseStore;
-use super::ledger::{Ledger, MAX_ATTEMPTS, log_unavailable};
+use super::ledger::{Ledger, MAX_ATTEMPTS, MAX_SPLIT, WHOLE_ATTEMPTS, log_unavailable};
 use super::local_quota::LocalQuota;
 use super::unsettled::Unsettled;
 use turnpike_catalog::{Documents, Edit, Stored, keys};
@@ -65,15 +66,18 @@ impl<S: LeaseStore> Ledger<'_, S> {
         requests: &[LeaseRequest],
         day: Day,
     ) -> Result<Vec<Renewed>, turnpike_catalog::Error> {
-        match self.lease(requests, day).await {
-            Err(turnpike_catalog::Error::Conflict { .. }) => {}
-            result => return result,
+        for attempt in 1..=WHOLE_ATTEMPTS {
+            self.prepare(attempt).await?;
+            match self.lease(requests, day).await {
+                Err(turnpike_catalog::Error::Conflict { .. }) => {}
+                result => return result,
+            }
+            requests.iter().for_each(|it| _ = it.quota.conflicts.fetch_add(1, Ordering::Relaxed));
         }
-        let mut renewed = Vec::with_capacity(requests.len());
-        for request in requests {
-            renewed.extend(self.lease_one(request, day).await?);
-        }
-        Ok(renewed)
+        let each = stream::iter(requests).map(|request| self.lease_one(request, day));
+        // No commit is dropped after another one's error: its tokens would be lost.
+        let all: Vec<_> = each.buffered(MAX_SPLIT).collect().await;
+        all.into_iter().map(|one| Ok(one?.pop().unwrap_or(Renewed::Filled))).collect()
     }
 
     async fn lease_one(
@@ -158,7 +162,9 @@ impl<S: LeaseStore> Ledger<'_, S> {
             // when the edit is applied.
             let open = documents.get(&keys::open_day())?.filter(|open| open.value.day == day);
             let Some(open) = open else { return Ok(None) };
-            let mut edit = Edit::new().rely_on(&keys::open_day(), &open);
+            let mut edit = Edit::new()
+                .rely_on(&keys::open_day(), &open)
+                .rely_on(&keys::usage_plan(self.plan), &plan);
             let mut leases = Vec::with_capacity(requests.len());
             for request in requests {
                 let one = self.decide_one(documents, &plan, request, (today, day), number)?;
@@ -187,7 +193,7 @@ impl<S: LeaseStore> Ledger<'_, S> {
         if !documents.exists(&membership) {
             return Ok(None);
         }
-        let mut edit = Edit::new().rely_on(&keys::usage_plan(self.plan), plan).require(&membership);
+        let mut edit = Edit::new().require(&membership);
         let mut months = Vec::new();
         let mut current: Option<Stored<Usage>> = None;
         for first in (Window { last: today, ..window }).months() {
@@ -225,7 +231,7 @@ impl<S: LeaseStore> Ledger<'_, S> {
         let key = keys::usage(self.plan, &local.key, today);
         let edit = match &current {
             Some(found) => edit.update(&key, found, &usage),
-            None => self.discard_old(edit.create(&key, &usage), &local.key, today),
+            None => self.discard_old(documents, edit.create(&key, &usage), &local.key, today),
         };
         let threshold = crossed.map(|crossed| crossed.percent);
         Ok(Some((edit, Lease { tokens, low: sizing.low(tokens), threshold, lost })))

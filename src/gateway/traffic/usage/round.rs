@@ -10,6 +10,8 @@ use turnpike_model::id::{ApiKeyId, UsagePlanId};
 /// Maximum number of times that other nodes are asked to give back half of their tokens before a
 /// quota counts as used up.
 const MAX_RECALLS: u32 = 16;
+/// Maximum number of keys that other nodes are asked about at once.
+const MAX_RECALLED: usize = 100;
 
 /// Takes leases, and notifies the requests that wait for them. Returns whether the cluster could be
 /// asked.
@@ -21,6 +23,8 @@ pub(super) async fn renew<S: LeaseStore>(
 ) -> bool {
     let ledger = Ledger { store, plan };
     let (mut unfilled, mut is_available) = request(&ledger, requests, day, false).await;
+    // Further keys ask again. Without a recall, they cannot count as used up.
+    unfilled.drain(unfilled.len().min(MAX_RECALLED)..).for_each(|it| it.quota.notify_waiters());
     for round in 1..=MAX_RECALLS {
         if unfilled.is_empty() {
             break;

@@ -4,14 +4,15 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use time::Date;
 use tokio::time::Instant;
 
 use super::day::{Day, date};
 use super::lease_store::LeaseStore;
-use super::ledger::{Ledger, MAX_ATTEMPTS, log_unavailable};
+use super::ledger::{Ledger, MAX_ATTEMPTS, MAX_BATCH, MAX_SPLIT, WHOLE_ATTEMPTS, log_unavailable};
 use super::unsettled::Unsettled;
-use turnpike_catalog::{Edit, Stored, keys};
+use turnpike_catalog::{Edit, Error, Stored, keys};
 use turnpike_model::id::ApiKeyId;
 use turnpike_model::rest::Usage;
 use turnpike_model::rest::usage::month;
@@ -80,27 +81,24 @@ impl<S: LeaseStore> Ledger<'_, S> {
             if self.prepare(attempt).await.is_err() {
                 return false;
             }
-            // All at once, and then one by one, because that conflicts less.
-            let size = if attempt == 1 { batch.months.len() } else { 1 };
-            let mut left = Vec::new();
-            let mut is_available = true;
-            for part in batch.months.chunks(size) {
-                if is_available {
-                    match self.write(part, batch.number).await {
-                        Ok(()) => continue,
-                        Err(
-                            turnpike_catalog::Error::Conflict { .. }
-                            | turnpike_catalog::Error::Unknown(_),
-                        ) => {}
-                        Err(error) => {
-                            log_unavailable(&error);
-                            is_available = false;
-                        }
+            let (size, step) = part_sizes(attempt);
+            let (mut left, mut is_available) = (Vec::new(), true);
+            // A key is settled when its change is dropped, which must not wait for the whole batch.
+            while is_available && !batch.months.is_empty() {
+                let changes = batch.months.split_off(batch.months.len().saturating_sub(step));
+                let results =
+                    join_all(changes.chunks(size).map(|part| self.write(part, batch.number))).await;
+                for (part, result) in changes.chunks(size).zip(results) {
+                    let Err(error) = result else { continue };
+                    left.extend_from_slice(part);
+                    if is_available && !matches!(error, Error::Conflict { .. } | Error::Unknown(_))
+                    {
+                        log_unavailable(&error);
+                        is_available = false;
                     }
                 }
-                left.extend(part.iter().cloned());
             }
-            batch.months = left;
+            batch.months.append(&mut left);
             if !is_available {
                 return false;
             }
@@ -123,11 +121,7 @@ impl<S: LeaseStore> Ledger<'_, S> {
         true
     }
 
-    async fn write(
-        &self,
-        changes: &[MonthChange],
-        number: u64,
-    ) -> Result<(), turnpike_catalog::Error> {
+    async fn write(&self, changes: &[MonthChange], number: u64) -> Result<(), Error> {
         let node = self.store.node();
         let edit = self.store.read(|documents| {
             // Nobody can ask for the usage of a plan that was deleted.
@@ -156,14 +150,21 @@ impl<S: LeaseStore> Ledger<'_, S> {
                 }
                 edit = match &found {
                     Some(found) => edit.update(&key, found, &usage),
-                    None => self.discard_old(edit.create(&key, &usage), &quota.key, *month),
+                    None => {
+                        self.discard_old(documents, edit.create(&key, &usage), &quota.key, *month)
+                    }
                 };
             }
-            Ok::<_, turnpike_catalog::Error>((!is_empty).then_some(edit))
+            Ok::<_, Error>((!is_empty).then_some(edit))
         })?;
         match edit {
             Some(edit) => self.store.commit(edit).await.map(|_| ()),
             None => Ok(()),
         }
     }
+}
+
+/// The number of keys in each commit of an attempt, and in all commits that run at the same time.
+fn part_sizes(attempt: u32) -> (usize, usize) {
+    if attempt <= WHOLE_ATTEMPTS { (MAX_BATCH, 4 * MAX_BATCH) } else { (1, MAX_SPLIT) }
 }

@@ -13,9 +13,10 @@ use tokio::time::{Instant, sleep};
 use super::world::{CommitFate, World, unavailable, unknown};
 use crate::usage::calendar::{Calendar, Reading};
 use crate::usage::clocks::ClockReplies;
+use crate::usage::demand::{FEW_KEYS, REVIEW_INTERVAL};
 use crate::usage::lease_store::LeaseStore;
 use crate::usage::leased_tokens::Taken;
-use crate::usage::leases::{Leases, REVIEW_INTERVAL, revoke_tokens};
+use crate::usage::leases::{Leases, revoke_tokens};
 use crate::usage::ledger::Ledger;
 use crate::usage::local_quota::LocalQuota;
 use crate::usage::open_day;
@@ -76,6 +77,13 @@ impl Node {
             .collect();
         let mut leases = Leases::default();
         quotas.iter().for_each(|quota| leases.add(Arc::clone(quota)));
+        // With these idle keys, every other node keeps reserves.
+        for idle in 0..FEW_KEYS * (id % 2) as usize {
+            leases.add(Arc::new(LocalQuota::new(
+                ApiKeyId::new(format!("idle{idle}")),
+                Arc::clone(&world.limits),
+            )));
+        }
         let node = Rc::new(Self {
             id,
             leases: RefCell::new(leases),
@@ -214,7 +222,7 @@ impl NodeStore {
 
     /// Gives back the tokens of a key that can be spared. Returns whether there were any.
     async fn give_back(&self, key: &ApiKeyId) -> bool {
-        let spare = self.node.leases.borrow().spare(key);
+        let spare = self.node.leases.borrow_mut().spare(key);
         match spare {
             Some(change) => self.record(vec![change]).await,
             None => false,
