@@ -2,6 +2,7 @@
 //! them to the node, which needs files for its data, the other nodes and backends.
 
 use std::os::fd::{AsRawFd, RawFd};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -33,6 +34,8 @@ pub(super) struct Reserve {
     end: RawFd,
     /// When a connection was refused last, until the node has recovered from that.
     refused: Mutex<Option<Instant>>,
+    /// Whether `refused` is set. Otherwise, a connection that is admitted takes no lock.
+    has_refused: AtomicBool,
 }
 
 impl Reserve {
@@ -53,14 +56,15 @@ impl Reserve {
             let first = files.map(|files| files - reserved(files) * quarters / 4);
             first.and_then(|first| RawFd::try_from(first).ok()).unwrap_or(RawFd::MAX)
         });
-        Self { begin, end, refused: Mutex::default() }
+        Self { begin, end, refused: Mutex::default(), has_refused: AtomicBool::new(false) }
     }
 
     /// Whether a new connection may stay. A new file is given the lowest free number, so a high one
     /// says that as many are open. `has_most` tells whether its address has caused that.
     pub(super) fn admits(&self, connection: &impl AsRawFd, has_most: impl Fn() -> bool) -> bool {
         let file = connection.as_raw_fd();
-        ((self.begin..self.end).contains(&file) && !has_most())
+        (file < self.begin && !self.has_refused.load(Relaxed))
+            || ((self.begin..self.end).contains(&file) && !has_most())
             || self.admits_at(file, Instant::now())
     }
 
@@ -79,6 +83,7 @@ impl Reserve {
             *refused = None;
             tracing::info!("the node accepts new connections again");
         }
+        self.has_refused.store(refused.is_some(), Relaxed);
         admitted
     }
 }

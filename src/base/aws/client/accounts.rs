@@ -47,8 +47,10 @@ impl Accounts<'_> {
         call: &Call,
         endpoint: &Endpoint,
     ) -> (Option<String>, Option<Bytes>) {
-        // An object's key and content are payloads.
-        if endpoint.service.s3 {
+        // An object's key and content are payloads. So is an event, and a function keeps its account.
+        if endpoint.service.s3
+            || endpoint.signing == "lambda" && call.target.ends_with("/invocations")
+        {
             return (None, None);
         }
         let target = Some(&call.target).filter(|target| target.contains(self.from));

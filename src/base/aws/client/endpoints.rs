@@ -4,7 +4,6 @@
 //! Source: "Service-specific endpoints" and "Dual-stack and FIPS endpoints", AWS SDKs and Tools
 //! Reference Guide.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
@@ -60,7 +59,7 @@ pub(super) enum Configured {
 pub(super) struct Endpoints {
     environment: Arc<Environment>,
     profiles: Profiles,
-    known: ArcSwap<HashMap<Key, Arc<Endpoint>>>,
+    known: ArcSwap<Vec<(Key, Arc<Endpoint>)>>,
 }
 
 /// The service, the region, and which settings count.
@@ -79,16 +78,20 @@ impl Endpoints {
         region: &str,
         configured: Configured,
     ) -> Result<Arc<Endpoint>, Error> {
-        let key = (service.to_owned(), region.to_owned(), configured);
-        if let Some(known) = self.known.load().get(&key) {
+        let is_wanted = |key: &Key| key.0 == service && key.1 == region && key.2 == configured;
+        if let Some((_, known)) = self.known.load().iter().find(|(key, _)| is_wanted(key)) {
             return Ok(Arc::clone(known));
         }
         let endpoint = self.resolve(service, region, configured);
         let endpoint = Arc::new(endpoint.ok_or_else(|| Error::Endpoint(service.to_owned()))?);
         if self.known.load().len() < MAX_CACHED {
             self.known.rcu(|known| {
-                let mut known = HashMap::clone(known);
-                known.insert(key.clone(), Arc::clone(&endpoint));
+                let mut known = Vec::clone(known);
+                known.retain(|(key, _)| !is_wanted(key));
+                known.push((
+                    (service.to_owned(), region.to_owned(), configured),
+                    Arc::clone(&endpoint),
+                ));
                 known
             });
         }

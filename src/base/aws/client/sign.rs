@@ -1,7 +1,5 @@
 //! Signs calls with Signature Version 4, with the canonical path that the service expects.
 
-use http::header::AUTHORIZATION;
-use http::{HeaderName, HeaderValue};
 use reqwest::RequestBuilder;
 
 use super::Error;
@@ -9,16 +7,12 @@ use super::endpoints::Endpoint;
 use super::session::Session;
 use crate::protocol::Request;
 use turnpike_http::client::http1;
-use turnpike_http::{Body, Known};
+use turnpike_http::{Body, FieldValue, Known, Name};
 use turnpike_identity::sigv4::{self, Paths, Signer};
 
 /// The headers that a signature sets. Those of the caller are removed.
-const OURS: [HeaderName; 4] = [
-    AUTHORIZATION,
-    HeaderName::from_static("x-amz-date"),
-    HeaderName::from_static("x-amz-security-token"),
-    HeaderName::from_static("x-amz-content-sha256"),
-];
+const OURS: [&str; 4] =
+    ["Authorization", "X-Amz-Date", "X-Amz-Security-Token", "X-Amz-Content-Sha256"];
 
 /// The recipient of a signature.
 pub struct Scope<'a> {
@@ -113,15 +107,15 @@ pub(super) async fn sign(
     let request =
         sigv4::Request { method: call.method.as_str(), path, query, headers: &headers, body: b"" };
     for (name, value) in session.signature(&Scope::of(endpoint), &request, &hash, now) {
-        let value =
-            HeaderValue::from_str(&value).map_err(|_| Error::Unsignable(name.to_owned()))?;
-        call.headers.set(HeaderName::from_static(name), value);
+        let value = FieldValue::new(&value).ok_or_else(|| Error::Unsignable(name.to_owned()))?;
+        let spelled = OURS.into_iter().find(|ours| ours.eq_ignore_ascii_case(name)).unwrap_or(name);
+        call.headers.append(Name::parsed(spelled.as_bytes()), value);
     }
     Ok(())
 }
 
 /// Whether a header is signed. Proxies may change the others on the way.
 fn is_signed(name: &str) -> bool {
-    matches!(Known::of(name.as_bytes()), Some(Known::Host | Known::ContentType | Known::ContentMd5))
+    ["host", "content-type", "content-md5"].iter().any(|signed| name.eq_ignore_ascii_case(signed))
         || name.as_bytes().get(..6).is_some_and(|start| start.eq_ignore_ascii_case(b"x-amz-"))
 }

@@ -13,6 +13,7 @@ use std::task::{Context, Poll, Waker, ready};
 
 use bytes::Bytes;
 use rustix::net::SendFlags;
+use socket2::SockRef;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::task::coop::unconstrained;
@@ -88,8 +89,9 @@ pub(crate) fn buffer() -> Vec<u8> {
     with_outbox(|outbox| outbox.spare.pop()).flatten().unwrap_or_default()
 }
 
+/// Keeps the memory of a [`buffer`] for later messages.
 #[inline]
-fn give_back(mut buffer: Vec<u8>) {
+pub(crate) fn give_back(mut buffer: Vec<u8>) {
     buffer.clear();
     with_outbox(|Outbox { spare, .. }| {
         if spare.len() < MAX_SPARE && buffer.capacity() <= MAX_SPARE_BYTES {
@@ -246,6 +248,13 @@ impl<S: Transport> Batched<S> {
     #[inline]
     pub(crate) fn send_now(&self, bytes: &[u8]) -> usize {
         let sent = self.with_plain(|socket| rustix::net::send(socket, bytes, SendFlags::empty()));
+        sent.and_then(Result::ok).inspect(|sent| S::count_sent(*sent)).unwrap_or(0)
+    }
+
+    /// The same for two parts. `sendmsg` costs the kernel less than `writev`.
+    pub(crate) fn send_both_now(&self, parts: [&[u8]; 2]) -> usize {
+        let sent =
+            self.with_plain(|socket| SockRef::from(socket).send_vectored(&parts.map(IoSlice::new)));
         sent.and_then(Result::ok).inspect(|sent| S::count_sent(*sent)).unwrap_or(0)
     }
 

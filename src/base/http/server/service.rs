@@ -110,9 +110,8 @@ pub struct Client {
 }
 
 impl Client {
-    /// The client behind a stream.
-    pub(super) fn of(stream: &ClientStream, proxied: Option<Box<Proxied>>) -> Self {
-        Self { address: stream.socket().peer_addr().ok(), proxied, last_host: RefCell::default() }
+    pub(super) fn at(address: Option<SocketAddr>, proxied: Option<Box<Proxied>>) -> Self {
+        Self { address, proxied, last_host: RefCell::default() }
     }
 
     /// Whom the connection is charged to.

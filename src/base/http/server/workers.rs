@@ -4,7 +4,7 @@
 //! unevenly, and lets any process of the same user take a share of them.
 
 use std::io;
-use std::net::{TcpListener, TcpStream};
+use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::rc::Rc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
@@ -12,8 +12,9 @@ use std::time::Duration;
 
 use actix::Arbiter;
 use futures_util::future::{LocalBoxFuture, pending};
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
-use rustix::net::{SocketFlags, accept_with};
+use rustix::net::{SocketFlags, acceptfrom_with};
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 use tokio::sync::{mpsc, watch};
@@ -27,9 +28,14 @@ use crate::client_stream::ClientStream;
 use crate::memory;
 use crate::usage::OpenConnection;
 
-/// Number of workers that accept connections. The second one accepts while the first is busy, and
+/// Number of workers that wait for connections. The second one accepts while the first is busy, and
 /// each further one would be woken in vain.
 const ACCEPTING: usize = 2;
+/// Number of connections that a worker accepts without emptying the queue, before the others help.
+/// A shorter burst is distributed evenly.
+const BACKLOG: usize = 256;
+/// Number of connections that a worker then accepts for itself, each time that it is handed one.
+const HELPED: usize = 8;
 /// Maximum number of connections of one worker. WebSocket connections count only while they are being
 /// opened.
 const MAX_CONNECTIONS: usize = 25_000;
@@ -47,6 +53,12 @@ const POLL: Duration = Duration::from_millis(10);
 /// A connection on which HTTP can start, and its trusted proxy if it has one.
 pub type Opened = (ClientStream, Option<Box<Proxied>>);
 
+/// A new connection and its peer's address, which would otherwise take another system call.
+type Accepted = (TcpStream, Option<SocketAddr>);
+
+/// A connection for another worker, and the socket if that worker is to accept more.
+type Handover = (Accepted, Weak<TcpListener>);
+
 /// Sets up the current thread as a worker.
 pub type WorkerSetup =
     Arc<dyn Fn() -> LocalBoxFuture<'static, io::Result<Box<dyn Worker>>> + Send + Sync>;
@@ -62,6 +74,11 @@ pub trait Worker {
 
     /// Serves a connection until it ends or is upgraded.
     fn serve(&self, opened: Opened) -> LocalBoxFuture<'_, ()>;
+
+    /// Like [`serve`](Self::serve), with the peer's address if that is known.
+    fn serve_from(&self, opened: Opened, _peer: Option<SocketAddr>) -> LocalBoxFuture<'_, ()> {
+        self.serve(opened)
+    }
 
     /// Ends each connection as soon as its requests have their responses.
     fn stop(&self);
@@ -88,7 +105,7 @@ struct Team {
 struct Member {
     /// Number of its connections, including those in its queue. This bounds the queue.
     connections: AtomicUsize,
-    queue: mpsc::UnboundedSender<TcpStream>,
+    queue: mpsc::UnboundedSender<Handover>,
 }
 
 impl Workers {
@@ -194,15 +211,18 @@ impl Thread {
     fn start(
         self,
         socket: Option<Arc<TcpListener>>,
-        mut queue: mpsc::UnboundedReceiver<TcpStream>,
+        mut queue: mpsc::UnboundedReceiver<Handover>,
     ) -> io::Result<()> {
         #[expect(deprecated, reason = "the successor is unsafe, and a listener owns its file")]
         let socket = socket.map(|it| AsyncFd::with_interest(it, Interest::READABLE)).transpose()?;
         let this = Rc::new(self);
         let receiving = Rc::clone(&this);
         spawn_local(async move {
-            while let Some(connection) = queue.recv().await {
+            while let Some((connection, socket)) = queue.recv().await {
                 receiving.serve(connection);
+                if let Some(socket) = socket.upgrade().filter(|_| !receiving.is_crowded()) {
+                    receiving.accept_waiting(&socket, HELPED);
+                }
             }
         });
         spawn_local(async move {
@@ -218,7 +238,8 @@ impl Thread {
                 () = accepting => {}
             }
             if let Some(socket) = socket {
-                this.accept_waiting(socket.get_ref());
+                // Closing the socket would reset these connections.
+                this.accept_waiting(socket.get_ref(), MAX_CONNECTIONS);
             }
             this.worker.stop();
         });
@@ -226,12 +247,17 @@ impl Thread {
     }
 
     async fn accept_all(self: &Rc<Self>, socket: &AsyncFd<Arc<TcpListener>>) {
+        let mut streak = 0_usize;
         loop {
             // Only this worker's own connections count against its turn, so that a busy worker
             // does not keep the others waiting.
-            let accepting = socket.async_io(Interest::READABLE, |socket| accept(socket));
+            let accepting = socket.async_io(Interest::READABLE, |socket| {
+                let accepted = if streak == 0 { accept(socket) } else { accept_another(socket) };
+                streak = if accepted.is_ok() { streak.saturating_add(1) } else { 0 };
+                accepted
+            });
             let connection = match unconstrained(accepting).await {
-                Ok(connection) if self.admits(&connection) => connection,
+                Ok(connection) if self.admits(&connection.0) => connection,
                 Err(error) if Errno::from_io_error(&error) != Some(Errno::CONNABORTED) => {
                     tracing::error!(%error, "failed to accept a connection");
                     sleep(ERROR_PAUSE).await;
@@ -247,29 +273,39 @@ impl Thread {
                     self.serve(connection);
                     consume_budget().await;
                 }
-                // This fails only when the threads have been told to stop.
-                other => drop(self.team.members[other].queue.send(connection)),
+                other => {
+                    let socket = (streak > BACKLOG).then(|| Arc::downgrade(socket.get_ref()));
+                    // This fails only when the threads have been told to stop.
+                    drop(
+                        self.team.members[other]
+                            .queue
+                            .send((connection, socket.unwrap_or_default())),
+                    );
+                }
             }
         }
     }
 
-    /// Serves the connections in the socket's queue, which closing the socket would reset.
-    fn accept_waiting(self: &Rc<Self>, socket: &TcpListener) {
-        let waiting = std::iter::from_fn(|| accept(socket).ok()).take(MAX_CONNECTIONS);
-        for connection in waiting.filter(|connection| self.admits(connection)) {
+    /// Serves up to `limit` connections from the socket's queue.
+    fn accept_waiting(self: &Rc<Self>, socket: &TcpListener, limit: usize) {
+        let waiting = std::iter::from_fn(|| accept(socket).ok()).take(limit);
+        for connection in waiting.filter(|(connection, _)| self.admits(connection)) {
             self.team.members[self.index].connections.fetch_add(1, Relaxed);
             self.serve(connection);
         }
     }
 
+    /// The workers take connections in turn, so each has about as many as this one.
+    fn is_crowded(&self) -> bool {
+        self.team.members[self.index].connections.load(Relaxed) >= CROWDED
+    }
+
     fn admits(&self, connection: &TcpStream) -> bool {
-        // The workers take connections in turn, so each has about as many.
-        let is_crowded = self.team.members[self.index].connections.load(Relaxed) >= CROWDED;
-        !(is_crowded && memory::has_most(connection)) && self.worker.admits(connection)
+        !(self.is_crowded() && memory::has_most(connection)) && self.worker.admits(connection)
     }
 
     /// Serves a connection that is already counted.
-    fn serve(self: &Rc<Self>, connection: TcpStream) {
+    fn serve(self: &Rc<Self>, (connection, peer): Accepted) {
         Shedder::count_connection();
         let counted = Counted(Rc::clone(self));
         spawn_local(async move {
@@ -277,7 +313,7 @@ impl Thread {
             let worker = &counted.0.worker;
             let Ok(connection) = tokio::net::TcpStream::from_std(connection) else { return };
             if let Ok(opened) = worker.open(connection).await {
-                worker.serve(opened).await;
+                worker.serve_from(opened, peer).await;
             }
         });
     }
@@ -310,8 +346,16 @@ fn ignore_new_clients(_: &TcpListener) -> io::Result<()> {
 }
 
 /// Accepts a connection without blocking.
-fn accept(socket: &TcpListener) -> io::Result<TcpStream> {
-    Ok(accept_with(socket, SocketFlags::NONBLOCK | SocketFlags::CLOEXEC)?.into())
+fn accept(socket: &TcpListener) -> io::Result<Accepted> {
+    let (connection, peer) = acceptfrom_with(socket, SocketFlags::NONBLOCK | SocketFlags::CLOEXEC)?;
+    Ok((connection.into(), peer.and_then(|peer| peer.try_into().ok())))
+}
+
+/// The same where the queue is probably empty. An `accept` that finds no connection costs far more
+/// than this check, because Linux creates a socket first.
+fn accept_another(socket: &TcpListener) -> io::Result<Accepted> {
+    let ready = poll(&mut [PollFd::new(socket, PollFlags::IN)], Some(&Timespec::default()));
+    if ready == Ok(0) { Err(io::ErrorKind::WouldBlock.into()) } else { accept(socket) }
 }
 
 #[cfg(test)]

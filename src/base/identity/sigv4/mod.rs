@@ -13,6 +13,7 @@ mod s3;
 mod signing;
 
 use std::borrow::Cow;
+use std::cell::RefCell;
 use std::fmt;
 
 use aws_lc_rs::digest::{SHA256, digest};
@@ -381,8 +382,19 @@ impl ReceivedSignature {
 }
 
 fn stamp_of(seconds: i64) -> String {
-    let time = OffsetDateTime::from_unix_timestamp(seconds).unwrap_or(OffsetDateTime::UNIX_EPOCH);
-    time.format(STAMP).unwrap_or_default()
+    thread_local! {
+        /// The last second with its stamp. Formatting takes as long as hashing a request does.
+        static LAST: RefCell<Option<(i64, String)>> = const { RefCell::new(None) };
+    }
+    let format = || {
+        let time =
+            OffsetDateTime::from_unix_timestamp(seconds).unwrap_or(OffsetDateTime::UNIX_EPOCH);
+        time.format(STAMP).unwrap_or_default()
+    };
+    LAST.with_borrow_mut(|last| {
+        last.take_if(|(known, _)| *known != seconds);
+        last.get_or_insert_with(|| (seconds, format())).1.clone()
+    })
 }
 
 fn header<'a>(request: &Request<'a>, name: &str) -> Option<&'a str> {

@@ -25,11 +25,7 @@ impl SigningKey {
 
     /// Whether the key is for this day, region and service.
     pub fn is_for(&self, now: i64, region: &str, service: &str) -> bool {
-        let mut parts = self.scope.split('/');
-        let day = parts.next().unwrap_or_default();
-        parts.next() == Some(region)
-            && parts.next() == Some(service)
-            && stamp_of(now).starts_with(day)
+        self.has_scope(&[stamp_of(now).get(..8).unwrap_or_default(), region, service])
     }
 
     /// Whether the key's scope is this date, region and service.
@@ -93,10 +89,15 @@ impl Signer<'_> {
         names.dedup();
         let canonical = canonical(&request, &names, hash, self.paths);
         let signature = signature(self.key, &stamp, &canonical);
-        let mut authorization = format!(
-            "{ALGORITHM} Credential={}/{}, SignedHeaders=",
-            self.access_key_id, self.key.scope
-        );
+        let mut authorization = String::with_capacity(320);
+        authorization.extend([
+            ALGORITHM,
+            " Credential=",
+            self.access_key_id,
+            "/",
+            &self.key.scope,
+            ", SignedHeaders=",
+        ]);
         join_into(&mut authorization, &names);
         authorization.push_str(", Signature=");
         authorization.push_str(&signature);

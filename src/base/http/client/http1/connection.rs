@@ -151,9 +151,9 @@ impl Connection {
                 let sink = self.is_plain().then(|| Sink::of(&bytes)).flatten();
                 Upload::streamed(out, (bytes, length.unwrap_or_default()), sink)
             }
-            (_, Some(Body::Whole(bytes))) => Upload::whole(out, bytes),
+            (_, Some(Body::Whole(bytes))) => return self.send_whole(out, &bytes),
             (Body::Whole(bytes), None) if bytes.len() > MAX_COPIED => {
-                Upload::whole(out, bytes.clone())
+                return self.send_whole(out, bytes);
             }
             (body, _) => {
                 if let Body::Whole(bytes) = body {
@@ -163,6 +163,17 @@ impl Connection {
             }
         };
         (self.upload, self.in_step) = (Some(upload), false);
+    }
+
+    /// Sends as much of a request as the socket takes, which is usually all of it.
+    fn send_whole(&mut self, mut head: Vec<u8>, body: &Bytes) {
+        let sent = self.stream.send_both_now([&head, body]);
+        if sent == head.len() + body.len() {
+            return outbox::give_back(head);
+        }
+        let rest = body.slice(sent.saturating_sub(head.len())..);
+        head.drain(..sent.min(head.len()));
+        (self.upload, self.in_step) = (Some(Upload::whole(head, rest)), false);
     }
 
     /// Sends the request without waiting for the end of the event loop's turn.

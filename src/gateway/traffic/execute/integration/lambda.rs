@@ -21,14 +21,13 @@ pub(crate) fn answered(
     payload: &Bytes,
     outcome: &mut Outcome,
 ) -> Result<(), Refusal> {
-    let id = request_id(&answer.headers).to_owned();
     if !answer.status.is_success() {
         return Err(not_taken(answer, payload, outcome));
     }
     if answer.headers.last_text(FUNCTION_ERROR).is_none() {
         return Ok(());
     }
-    let message = error_message(payload);
+    let (message, id) = (error_message(payload), request_id(&answer.headers));
     let logged = match outcome.context().kind.is_http() {
         true => format!(
             "The Lambda function returned the following error: {}. Check your Lambda function \

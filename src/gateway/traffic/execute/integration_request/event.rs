@@ -10,6 +10,7 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};
 
+use super::many::{Last, Many};
 use crate::authorizer::Authorized;
 use crate::execute::endpoint::address;
 use crate::execute::headers::{forwarded, is_for_gateway, is_replaced};
@@ -19,6 +20,9 @@ use turnpike_http::{Headers, Known};
 use turnpike_mapping::query::Query;
 use turnpike_model::rest::Strings;
 use turnpike_observe::execution_log::{is_secret, mask};
+
+/// Room for an event at first, in bytes.
+const USUAL_EVENT: usize = 2048;
 
 /// The reader of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -79,7 +83,10 @@ fn is_binary(context: &Context) -> bool {
 }
 
 fn as_text(body: &[u8], is_binary: bool) -> Cow<'_, str> {
-    if is_binary { Cow::Owned(BASE64.encode(body)) } else { String::from_utf8_lossy(body) }
+    if is_binary {
+        return Cow::Owned(BASE64.encode(body));
+    }
+    simdutf8::basic::from_utf8(body).map_or_else(|_| String::from_utf8_lossy(body), Cow::Borrowed)
 }
 
 /// The event of a `REQUEST` authorizer.
@@ -118,7 +125,9 @@ pub(crate) fn of_token(token: &str, method_arn: &str, reader: Reader) -> String 
 /// Serializes an event. That can't fail: events have only strings, numbers and maps with string
 /// keys.
 pub(crate) fn written(event: &impl Serialize) -> String {
-    serde_json::to_string(event).unwrap_or_default()
+    let mut json = Vec::with_capacity(USUAL_EVENT);
+    let _ = serde_json::to_writer(&mut json, event);
+    String::from_utf8(json).unwrap_or_default()
 }
 
 /// The path as the caller knows it, without the stage. With a custom domain name that is the whole
@@ -130,7 +139,7 @@ fn seen_path<'a>(context: &'a Context, within: &'a str) -> Cow<'a, str> {
     if is_mapped {
         Cow::Borrowed(head.uri.path())
     } else {
-        Cow::Owned(format!("/{}", within.trim_start_matches('/')))
+        Cow::Owned(["/", within.trim_start_matches('/')].concat())
     }
 }
 
@@ -141,9 +150,9 @@ struct Proxied<'a> {
     path: &'a str,
     http_method: &'a str,
     headers: Option<Last<'a>>,
-    multi_value_headers: Option<&'a Many<'a>>,
+    multi_value_headers: Option<&'a Many>,
     query_string_parameters: Option<Last<'a>>,
-    multi_value_query_string_parameters: Option<&'a Many<'a>>,
+    multi_value_query_string_parameters: Option<&'a Many>,
     path_parameters: Option<Last<'a>>,
     stage_variables: Option<&'a Strings>,
     request_context: RequestContext<'a>,
@@ -161,9 +170,9 @@ struct Asking<'a> {
     path: &'a str,
     http_method: &'a str,
     headers: Last<'a>,
-    multi_value_headers: &'a Many<'a>,
+    multi_value_headers: &'a Many,
     query_string_parameters: Last<'a>,
-    multi_value_query_string_parameters: &'a Many<'a>,
+    multi_value_query_string_parameters: &'a Many,
     path_parameters: Last<'a>,
     stage_variables: &'a Strings,
     request_context: RequestContext<'a>,
@@ -181,9 +190,9 @@ struct Token<'a> {
 /// The parts of a request that are maps: headers, query, path parameters, stage variables.
 #[derive(Default)]
 pub(crate) struct Parts<'a> {
-    pub(crate) headers: Many<'a>,
-    pub(crate) query: Many<'a>,
-    path: Many<'a>,
+    pub(crate) headers: Many,
+    pub(crate) query: Many,
+    path: Many,
     pub(crate) variables: Option<&'a Strings>,
 }
 
@@ -194,7 +203,7 @@ impl<'a> Parts<'a> {
         for (name, value) in
             [("Connection", "upgrade"), ("content-length", "0"), ("Upgrade", "websocket")]
         {
-            parts.headers.add(name.into(), value.into());
+            parts.headers.add(name, value);
         }
         parts.headers.sort();
         parts
@@ -202,22 +211,20 @@ impl<'a> Parts<'a> {
 
     /// The parts of a request. Secrets are masked if the reader is a log.
     pub(crate) fn of(context: &'a Context, trace: &str, reader: Reader) -> Self {
-        let shown = |name: &str, value: String| {
-            if reader == Reader::Log && is_secret(name) { mask(&value) } else { value }
-        };
         let mut headers = Many::default();
         for (name, value) in seen_headers(context, trace).by_text() {
-            let value = String::from_utf8_lossy(value.as_bytes()).into_owned();
-            headers.add(name.to_owned().into(), shown(name, value).into());
+            let value = as_text(value.as_bytes(), false);
+            let is_hidden = reader == Reader::Log && is_secret(name);
+            headers.add(name, &if is_hidden { mask(&value).into() } else { value });
         }
         headers.sort();
         let mut query = Many::default();
         for (name, value) in Query::parse(context.head().uri.query().unwrap_or_default()).iter() {
-            query.add(name.to_owned().into(), value.to_owned().into());
+            query.add(name, value);
         }
         let mut path = Many::default();
         for (name, value) in context.path_parameters() {
-            path.add(name.as_str().into(), value.as_str().into());
+            path.add(name, value);
         }
         Self {
             headers,
@@ -359,44 +366,5 @@ impl<'a> RequestContext<'a> {
             api_id: variable("apiId"),
             is_canary_request: context.variable("isCanaryRequest").map(|is| is == "true"),
         }
-    }
-}
-
-/// Names with all their values, in order of their first appearance.
-#[derive(Default)]
-pub(crate) struct Many<'a>(Vec<(Cow<'a, str>, Vec<Cow<'a, str>>)>);
-
-impl<'a> Many<'a> {
-    /// Adds a value to a name.
-    pub(crate) fn add(&mut self, name: Cow<'a, str>, value: Cow<'a, str>) {
-        match self.0.iter_mut().find(|(known, _)| *known == name) {
-            Some((_, values)) => values.push(value),
-            None => self.0.push((name, vec![value])),
-        }
-    }
-
-    /// Sorts by name without regard to case, as AWS does.
-    fn sort(&mut self) {
-        self.0.sort_by_cached_key(|(name, _)| name.to_ascii_lowercase());
-    }
-
-    /// `None` if it is empty: AWS writes empty maps as `null`.
-    pub(crate) fn some(&self) -> Option<&Self> {
-        (!self.0.is_empty()).then_some(self)
-    }
-}
-
-impl Serialize for Many<'_> {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_map(self.0.iter().map(|(name, values)| (name, values)))
-    }
-}
-
-/// Serializes the last value of each name only.
-pub(crate) struct Last<'a>(pub(crate) &'a Many<'a>);
-
-impl Serialize for Last<'_> {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_map((self.0).0.iter().map(|(name, values)| (name, values.last())))
     }
 }

@@ -102,8 +102,8 @@ pub(crate) fn source_arn(context: &Context) -> String {
         || context.method().is_some_and(CompiledMethod::is_default_route)
     {
         true => variable("routeKey").into_owned(),
-        false => format!("{}{}", context.head().method, variable("resourcePath")),
+        false => [context.head().method.as_str(), &variable("resourcePath")].concat(),
     };
-    let place = format!("{}/{}/{named}", variable("apiId"), variable("stage"));
+    let place = [&*variable("apiId"), &variable("stage"), &named].join("/");
     arn::invoked(context.region(), &variable("accountId"), &place)
 }

@@ -6,6 +6,7 @@ pub(super) mod event;
 pub(super) mod http_api;
 mod lambda_request;
 mod loops;
+mod many;
 mod service_request;
 pub(super) mod socket_event;
 mod values;

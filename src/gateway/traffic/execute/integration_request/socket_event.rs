@@ -5,7 +5,8 @@ use std::borrow::Cow;
 
 use serde::Serialize;
 
-use super::event::{Last, Many, Parts, Reader, written};
+use super::event::{Parts, Reader, written};
+use super::many::{Last, Many};
 use crate::authorizer::Authorized;
 use crate::execute::state::{Context, SocketEvent};
 use turnpike_model::rest::{ContentHandling, Strings};
@@ -33,7 +34,7 @@ pub(crate) fn told(
         for (name, value) in
             [("Host", host), ("x-api-key", ""), ("X-Forwarded-For", ""), ("x-restapi", "")]
         {
-            fixed.add(name.into(), value.into());
+            fixed.add(name, value);
         }
         fixed
     };
@@ -84,11 +85,11 @@ struct Told<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     headers: Option<Last<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    multi_value_headers: Option<&'a Many<'a>>,
+    multi_value_headers: Option<&'a Many>,
     #[serde(skip_serializing_if = "Option::is_none")]
     query_string_parameters: Option<Last<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    multi_value_query_string_parameters: Option<&'a Many<'a>>,
+    multi_value_query_string_parameters: Option<&'a Many>,
     #[serde(skip_serializing_if = "Option::is_none")]
     stage_variables: Option<&'a Strings>,
     request_context: RequestContext<'a>,
@@ -104,9 +105,9 @@ struct Asking<'a> {
     kind: &'a str,
     method_arn: &'a str,
     headers: Last<'a>,
-    multi_value_headers: &'a Many<'a>,
+    multi_value_headers: &'a Many,
     query_string_parameters: Last<'a>,
-    multi_value_query_string_parameters: &'a Many<'a>,
+    multi_value_query_string_parameters: &'a Many,
     stage_variables: &'a Strings,
     request_context: RequestContext<'a>,
 }

@@ -4,10 +4,13 @@
 //! Source: "Output format of a Lambda function for proxy integration", corrected by recordings
 //! (docs/internals/aws/functions.md#responses).
 
+use std::sync::LazyLock;
+
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
-use http::{HeaderValue, StatusCode};
+use http::StatusCode;
+use memchr::memmem::Finder;
 use serde_json::{Map, Value};
 
 use crate::execute::offload;
@@ -19,6 +22,7 @@ use turnpike_observe::failures::Cause;
 
 /// Separates the head of a streamed response from its body.
 pub(crate) const DELIMITER: [u8; 8] = [0; 8];
+static FINDER: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new(&DELIMITER));
 
 /// A function's response.
 #[derive(Debug, PartialEq)]
@@ -47,7 +51,7 @@ impl From<Malformed> for Refusal {
 
 /// Makes the caller's response from the function's payload.
 pub(crate) async fn map(payload: &Bytes, context: &Context) -> Result<Mapped, Refusal> {
-    let read = |payload: &[u8]| match memchr::memmem::find(payload, &DELIMITER) {
+    let read = |payload: &[u8]| match FINDER.find(payload) {
         None => ProxyAnswer::read(payload),
         // The function streams its response although the integration does not: AWS returns the head
         // without a body.
@@ -83,8 +87,11 @@ impl ProxyAnswer {
         mut members: Map<String, Value>,
         head: fn(Map<String, Value>) -> Result<Self, Malformed>,
     ) -> Result<Self, Malformed> {
-        let body = take(&mut members, "body")
-            .map_or(Ok(String::new()), |body| scalar(&body).ok_or(Malformed))?;
+        let body = match take(&mut members, "body") {
+            None => String::new(),
+            Some(Value::String(text)) => text,
+            Some(other) => scalar(&other).ok_or(Malformed)?,
+        };
         let is_base64 = match take(&mut members, "isBase64Encoded") {
             None => false,
             Some(Value::Bool(is)) => is,
@@ -172,7 +179,7 @@ impl ProxyAnswer {
         let mut headers = Headers::with_capacity(self.headers.len() + 1);
         for (name, value) in &self.headers {
             let name = Name::given(name.as_bytes()).map_err(|_| Malformed)?;
-            let value = HeaderValue::from_bytes(value.as_bytes()).map_err(|_| Malformed)?;
+            let value = FieldValue::new(value).ok_or(Malformed)?;
             if !name.is(Known::ContentLength) {
                 headers.append(name, value);
             }
@@ -186,7 +193,7 @@ impl ProxyAnswer {
 
 /// Removes a member; `null` counts as missing.
 fn take(members: &mut Map<String, Value>, name: &str) -> Option<Value> {
-    members.shift_remove(name).filter(|value| !value.is_null())
+    members.swap_remove(name).filter(|value| !value.is_null())
 }
 
 /// Reads a status, a number or a string with one. Informational statuses are invalid, because they

@@ -12,8 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::header::{ACCEPT, CONTENT_TYPE, USER_AGENT};
-use http::{HeaderName, HeaderValue, Method};
+use http::{HeaderName, Method};
 use tokio::time::Instant;
 use uuid::Uuid;
 
@@ -21,7 +20,7 @@ use turnpike_aws::client::{As, Aws, AwsUri, Callee, Endpoint, Error as AwsError,
 use turnpike_aws::protocol::event_stream;
 use turnpike_functions::Functions;
 use turnpike_http::client::http1;
-use turnpike_http::{Body, Headers, Known};
+use turnpike_http::{Body, FieldValue, Headers, Known, Name};
 use turnpike_model::rest::Strings;
 
 pub(super) use built_in::PRINCIPAL;
@@ -38,8 +37,6 @@ pub const FUNCTION_ERROR: &str = "x-amz-function-error";
 const SERVICE: &str = "lambda";
 const INVOCATION_TYPE: HeaderName = HeaderName::from_static("x-amz-invocation-type");
 const SOURCE_ARN: HeaderName = HeaderName::from_static("x-amz-source-arn");
-const TAG: HeaderName = HeaderName::from_static("x-amzn-lambda-integration-tag");
-const API_ID: HeaderName = HeaderName::from_static("x-amzn-apigateway-api-id");
 const TRACE_ID: HeaderName = HeaderName::from_static("x-amzn-trace-id");
 
 /// A function, as an integration or an authorizer names it.
@@ -173,29 +170,26 @@ impl Lambda {
         }
         let endpoint = self.endpoint(&function.region)?;
         let mut headers = Headers::with_capacity(12);
-        let tag = wish.request.to_string();
-        let agent = format!("AmazonAPIGateway_{}", wish.api);
+
         let role = if let As::Role(arn) = wish.identity { Some(arn.to_owned()) } else { None };
+        headers.append_text(
+            Known::IntegrationTag,
+            wish.request.hyphenated().encode_lower(&mut [0; 36]),
+        );
+        headers.append_text(Known::ApiId, wish.api);
+        headers.append(Known::Accept, FieldValue::JSON);
+        headers.append_text(Known::UserAgent, &["AmazonAPIGateway_", wish.api].concat());
+        headers.append_text(Known::TraceId, wish.trace);
         // A role's own permissions count, and not those of the method.
-        let source_arn = if role.is_some() { None } else { Some(wish.source_arn) };
-        for (name, value) in [
-            (TAG, Some(tag.as_str())),
-            (API_ID, Some(wish.api)),
-            (ACCEPT, Some("application/json")),
-            (USER_AGENT, Some(&agent)),
-            (TRACE_ID, Some(wish.trace)),
-            (SOURCE_ARN, source_arn),
-            (CONTENT_TYPE, Some("application/json")),
-        ] {
-            if let Some(Ok(value)) = value.map(HeaderValue::from_str) {
-                headers.append(name, value);
-            }
+        if role.is_none() {
+            headers.append_text(Name::parsed(b"X-Amz-Source-Arn"), wish.source_arn);
         }
+        headers.append(Known::ContentType, FieldValue::JSON);
         let call = http1::Call {
             origin: Arc::clone(&endpoint.origin),
             tls: None,
             method: Method::POST,
-            target: format!("{}{}", endpoint.base, function.path),
+            target: [&*endpoint.base, &function.path].concat(),
             headers,
             body: Body::Whole(wish.payload),
             timeout: wish.timeout,
@@ -216,8 +210,9 @@ impl Lambda {
         invocation: Invocation,
         sending: impl FnOnce(&http1::Call),
     ) -> Result<http1::Answer, Error> {
-        let is_aws = self.endpoint(&invocation.region)?.is_aws;
-        if let (Some((functions, roles)), true) = (&self.functions, is_aws) {
+        if let Some((functions, roles)) = &self.functions
+            && self.endpoint(&invocation.region)?.is_aws
+        {
             if let Some(role) = &invocation.role {
                 roles.check(role, functions.arn_scope(), &invocation.function)?;
             }

@@ -1,0 +1,106 @@
+//! The maps of events in which a name can have several values.
+
+use std::ops::Range;
+
+use serde::{Serialize, Serializer};
+
+/// Room for names and values at first, in bytes and in pairs.
+const USUAL: (usize, usize) = (1024, 16);
+
+/// The positions of a name and of a value.
+type Pair = [Range<usize>; 2];
+
+/// Names with all their values, in order of their first appearance.
+#[derive(Default)]
+pub(crate) struct Many {
+    /// All names and values, so that none needs its own allocation.
+    text: String,
+    /// The pairs of one name are adjacent, and share the name's position.
+    pairs: Vec<Pair>,
+}
+
+impl Many {
+    /// Adds a value to a name.
+    pub(crate) fn add(&mut self, name: &str, value: &str) {
+        if self.pairs.is_empty() {
+            self.text.reserve(USUAL.0);
+            self.pairs.reserve(USUAL.1);
+        }
+        let (index, name) = match self.pairs.iter().rposition(|[known, _]| self.at(known) == name) {
+            Some(last) => (last + 1, self.pairs[last][0].clone()),
+            None => (self.pairs.len(), self.push(name)),
+        };
+        let value = self.push(value);
+        self.pairs.insert(index, [name, value]);
+    }
+
+    /// Sorts by name without regard to case, as AWS does.
+    pub(super) fn sort(&mut self) {
+        let lowercase =
+            |[name, _]: &Pair| self.text[name.clone()].bytes().map(|it| it.to_ascii_lowercase());
+        self.pairs.sort_by(|one, other| lowercase(one).cmp(lowercase(other)));
+    }
+
+    /// `None` if it is empty: AWS writes empty maps as `null`.
+    pub(crate) fn some(&self) -> Option<&Self> {
+        (!self.pairs.is_empty()).then_some(self)
+    }
+
+    fn push(&mut self, text: &str) -> Range<usize> {
+        self.text.push_str(text);
+        self.text.len() - text.len()..self.text.len()
+    }
+
+    fn at(&self, position: &Range<usize>) -> &str {
+        &self.text[position.clone()]
+    }
+
+    fn by_name(&self) -> impl Iterator<Item = (&str, &[Pair])> {
+        self.pairs
+            .chunk_by(|one, next| one[0] == next[0])
+            .map(|pairs| (self.at(&pairs[0][0]), pairs))
+    }
+}
+
+impl Serialize for Many {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_map(self.by_name().map(|(name, pairs)| (name, Values(self, pairs))))
+    }
+}
+
+struct Values<'a>(&'a Many, &'a [Pair]);
+
+impl Serialize for Values<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_seq(self.1.iter().map(|[_, value]| self.0.at(value)))
+    }
+}
+
+/// Serializes the last value of each name only.
+pub(crate) struct Last<'a>(pub(crate) &'a Many);
+
+impl Serialize for Last<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let last = |pairs: &[Pair]| pairs.last().map(|[_, value]| self.0.at(value));
+        serializer.collect_map(self.0.by_name().map(|(name, pairs)| (name, last(pairs))))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::to_string;
+
+    use super::*;
+
+    #[test]
+    fn the_values_of_each_spelling_stay_together_and_in_order() {
+        let mut many = Many::default();
+        for (name, value) in [("b", "1"), ("", ""), ("B", "2"), ("a", "é"), ("b", "3"), ("", "4")]
+        {
+            many.add(name, value);
+        }
+        assert_eq!(to_string(&many).unwrap(), r#"{"b":["1","3"],"":["","4"],"B":["2"],"a":["é"]}"#);
+        many.sort();
+        assert_eq!(to_string(&Last(&many)).unwrap(), r#"{"":"4","a":"é","b":"3","B":"2"}"#);
+    }
+}
