@@ -1,30 +1,29 @@
 //! Stores the series of all metrics, writes them in Prometheus' text format, and removes those of
 //! what has been deleted.
 
+mod page;
+mod subject;
 mod values;
 
 use std::collections::{HashMap, HashSet};
+use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
-use std::sync::atomic::Ordering::{Acquire, Relaxed};
 use std::time::Duration;
 
-use indexmap::IndexMap;
 use metrics::{
     Counter, Gauge, Histogram, Key, KeyName, Label, Metadata, SetRecorderError, SharedString, Unit,
 };
-use metrics_exporter_prometheus::formatting::{write_help_line, write_type_line};
-use metrics_util::registry::Registry;
-use parking_lot::Mutex;
+use parking_lot::{Mutex, RwLock};
 
-use super::metrics::{ALL, CPU, GATEWAY_RESPONSES, INTEGRATION_FAILURES, Kind, Metric, UNROUTED};
-use values::{Reading, Values, line};
+use super::metrics::{ALL, GATEWAY_RESPONSES, INTEGRATION_FAILURES, Metric, UNROUTED};
+use page::Page;
+pub use subject::Subject;
+use values::{Series, Value};
 
 /// Time for which the series of what was deleted are still shown.
 pub const KEPT_AFTER_DELETION: Duration = Duration::from_secs(5 * 60);
 
-/// Size at which a piece of the page is full, in bytes.
-const PIECE: usize = 64 << 10;
-/// Number of registries that the series are spread over. A scrape locks one at a time, and a worker
+/// Number of tables that the series are spread over. A scrape locks one at a time, and a worker
 /// that registers a series waits for that one.
 const SHARDS: usize = 64;
 
@@ -33,11 +32,28 @@ const SHARDS: usize = 64;
 pub struct Recorder(Arc<Inner>);
 
 struct Inner {
-    shards: [Registry<Key, Values>; SHARDS],
-    /// Series whose subject does not exist, and when that was first seen.
-    deleted: Mutex<HashMap<Key, Duration>>,
+    /// The groups by their IDs.
+    shards: [RwLock<foldhash::HashMap<u64, Group>>; SHARDS],
+    /// Makes the IDs, which are long enough to be unique.
+    hashing: RandomState,
+    /// The groups whose subject does not exist, and when that was first seen.
+    deleted: Mutex<HashMap<u64, Duration>>,
     /// The labels `api` and `stage` of the failure counters that the next page shows as zero.
     late: Mutex<HashSet<[String; 2]>>,
+}
+
+/// All series of one subject, so that a scrape looks it up once, or one series without a subject.
+struct Group {
+    /// The key of any of them.
+    key: Key,
+    series: Vec<Series>,
+}
+
+impl Group {
+    fn find(&self, key: &Key) -> Option<Value> {
+        let hash = key.get_hash();
+        self.series.iter().find(|series| series.hash == hash).map(|series| series.value.clone())
+    }
 }
 
 /// A trace that shows one of the durations in a histogram.
@@ -60,81 +76,15 @@ pub enum Format {
     OpenMetrics,
 }
 
-/// What a series is about, if it is something that can be deleted.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Subject<'a> {
-    /// A method of a REST API.
-    Method {
-        /// The API's id.
-        api: &'a str,
-        /// The stage's name in metrics.
-        stage: &'a str,
-        /// The verb.
-        method: &'a str,
-        /// The resource's path.
-        resource: &'a str,
-    },
-    /// A route of a WebSocket API.
-    Route {
-        /// The API's id.
-        api: &'a str,
-        /// The stage's name.
-        stage: &'a str,
-        /// The route's key; empty for events without a route.
-        route: &'a str,
-    },
-    /// A stage.
-    Stage {
-        /// The API's id.
-        api: &'a str,
-        /// The stage's name.
-        stage: &'a str,
-    },
-    /// A usage plan, by its id.
-    Plan(&'a str),
-    /// A function, by its name.
-    Function(&'a str),
-    /// An event source mapping, by its UUID.
-    Mapping(&'a str),
-    /// A node, by its id.
-    Node(&'a str),
-    /// Another member that this node has a link to, by its id.
-    Peer(&'a str),
-    /// A pool of backends by its name, or one of its targets by its address.
-    Backend(&'a str, Option<&'a str>),
-}
-
-impl<'a> Subject<'a> {
-    fn of(key: &'a Key) -> Option<Self> {
-        let label = |name| key.labels().find(|label| label.key() == name).map(Label::value);
-        let Some(api) = label("api") else {
-            let of = |name, subject: fn(&'a str) -> Self| label(name).map(subject);
-            return of("plan", Self::Plan)
-                .or_else(|| of("mapping", Self::Mapping))
-                .or_else(|| of("function", Self::Function))
-                .or_else(|| of("node", Self::Node))
-                .or_else(|| of("peer", Self::Peer))
-                .or_else(|| Some(Self::Backend(label("pool")?, label("target"))));
-        };
-        let stage = label("stage")?;
-        Some(match (label("method"), label("resource"), label("route")) {
-            (Some(method), Some(resource), _) => Self::Method { api, stage, method, resource },
-            (_, _, Some(route)) => Self::Route { api, stage, route },
-            _ => Self::Stage { api, stage },
-        })
-    }
-
-    /// Whether the same labels can mean something new later. The ids of plans never come again, so
-    /// a counter of a deleted plan that somebody still holds counts for nobody.
-    fn can_return(self) -> bool {
-        !matches!(self, Self::Plan(_))
-    }
-}
-
 impl Default for Recorder {
     fn default() -> Self {
-        let shards = std::array::from_fn(|_| Registry::new(Values));
-        Self(Arc::new(Inner { shards, deleted: Mutex::default(), late: Mutex::default() }))
+        let shards = std::array::from_fn(|_| RwLock::default());
+        Self(Arc::new(Inner {
+            shards,
+            hashing: RandomState::new(),
+            deleted: Mutex::default(),
+            late: Mutex::default(),
+        }))
     }
 }
 
@@ -152,9 +102,39 @@ impl Recorder {
         Ok(recorder)
     }
 
-    fn shard(&self, key: &Key) -> &Registry<Key, Values> {
-        // A registry and its tables use the lowest and the highest bits.
-        &self.0.shards[(key.get_hash() >> 32) as usize % SHARDS]
+    fn shard(&self, group: u64) -> &RwLock<foldhash::HashMap<u64, Group>> {
+        &self.0.shards[group as usize % SHARDS]
+    }
+
+    fn group_of(&self, key: &Key) -> u64 {
+        self.0.hashing.hash_one(Subject::of(key).ok_or_else(|| key.get_hash()))
+    }
+
+    fn find(&self, group: u64, key: &Key) -> Option<Value> {
+        self.shard(group).read().get(&group)?.find(key)
+    }
+
+    /// Finds or creates a series. Returns `None` for a metric that is not declared.
+    fn register(&self, key: &Key, new: fn() -> Value) -> Option<Value> {
+        let id = self.group_of(key);
+        self.find(id, key).or_else(|| {
+            let series = Series::new(key, new())?;
+            let mut shard = self.shard(id).write();
+            let group = shard
+                .entry(id)
+                .or_insert_with(|| Group { key: key.clone(), series: Vec::with_capacity(1) });
+            if group.find(key).is_none() {
+                group.series.push(series);
+            }
+            group.find(key)
+        })
+    }
+
+    fn gauge(&self, key: &Key) -> Gauge {
+        let Some(Value::Gauge(value)) = self.register(key, || Value::Gauge(Arc::default())) else {
+            return Gauge::noop();
+        };
+        Gauge::from_arc(value)
     }
 
     /// Removes the series whose subject has not existed for [`KEPT_AFTER_DELETION`]. `now` is the
@@ -164,41 +144,36 @@ impl Recorder {
     /// it, and nobody can get one while it is being removed.
     pub fn remove_deleted(&self, now: Duration, exists: impl Fn(Subject<'_>) -> bool) {
         let mut deleted = self.0.deleted.lock();
-        let mut found = HashMap::new();
-        let mut note = |key: &Key| {
-            if Subject::of(key).is_some_and(|subject| !exists(subject)) {
-                found.insert(key.clone(), deleted.get(key).copied().unwrap_or(now));
+        let before = std::mem::take(&mut *deleted);
+        let is_gone =
+            |group: &Group| Subject::of(&group.key).is_some_and(|subject| !exists(subject));
+        for shard in &self.0.shards {
+            let gone = Vec::from_iter(
+                shard.read().iter().filter(|(_, it)| is_gone(it)).map(|(id, _)| *id),
+            );
+            for id in gone {
+                let since = before.get(&id).copied().unwrap_or(now);
+                let is_due = now.saturating_sub(since) >= KEPT_AFTER_DELETION;
+                deleted.extend((!is_due).then_some((id, since)));
+                let mut shard = shard.write();
+                // It may have been created again since.
+                let Some(Group { key, series }) =
+                    shard.get_mut(&id).filter(|it| !is_due || is_gone(it))
+                else {
+                    continue;
+                };
+                let subject = Subject::of(key);
+                series.retain(|series| match (subject, &series.value) {
+                    // The last state of a target that has gone would keep its alert firing.
+                    (Some(Subject::Backend(..)), Value::Gauge(_)) => false,
+                    (_, value) => {
+                        !is_due || value.has_handles() && subject.is_some_and(Subject::can_return)
+                    }
+                });
+                if series.is_empty() {
+                    shard.remove(&id);
+                }
             }
-        };
-        for registry in &self.0.shards {
-            registry.visit_counters(|key, _| note(key));
-            registry.visit_gauges(|key, _| note(key));
-            registry.visit_histograms(|key, _| note(key));
-        }
-        // The last state of a target that has gone would keep its alert firing.
-        for registry in &self.0.shards {
-            registry.retain_gauges(|key, _| {
-                !(found.contains_key(key) && matches!(Subject::of(key), Some(Subject::Backend(..))))
-            });
-        }
-        let is_due = |since: Duration| now.saturating_sub(since) >= KEPT_AFTER_DELETION;
-        let due: HashSet<Key> =
-            found.extract_if(|_, since| is_due(*since)).map(|(key, _)| key).collect();
-        *deleted = found;
-        if due.is_empty() {
-            return;
-        }
-        let stays = |key: &Key, handles: usize| {
-            // It may have been created again since.
-            !due.contains(key)
-                || Subject::of(key)
-                    .is_none_or(|subject| (handles > 0 && subject.can_return()) || exists(subject))
-        };
-        // The registry has one reference itself.
-        for registry in &self.0.shards {
-            registry.retain_counters(|key, value| stays(key, Arc::strong_count(value) - 1));
-            registry.retain_gauges(|key, value| stays(key, Arc::strong_count(value) - 1));
-            registry.retain_histograms(|key, value| stays(key, Arc::strong_count(value) - 1));
         }
     }
 
@@ -210,14 +185,13 @@ impl Recorder {
             let labels = metric.labels.iter().zip(values).map(|(name, it)| Label::new(*name, it));
             Key::from_parts(metric.name, labels.collect::<Vec<_>>())
         };
-        let keys: Vec<_> = series.into_iter().map(key).collect();
-        for key in &keys {
-            self.shard(key).get_or_create_gauge(key, |value| value.store(1_f64.to_bits(), Relaxed));
-        }
-        let current: HashSet<_> = keys.iter().map(Key::get_hash).collect();
-        for registry in &self.0.shards {
-            registry.retain_gauges(|key, _| {
-                key.name() != metric.name || current.contains(&key.get_hash())
+        let keys = series.into_iter().map(key).inspect(|key| self.gauge(key).set(1.0));
+        let current: foldhash::HashSet<_> = keys.map(|key| key.get_hash()).collect();
+        let index = ALL.iter().position(|known| known.name == metric.name);
+        for shard in &self.0.shards {
+            shard.write().retain(|_, Group { series, .. }| {
+                series.retain(|it| Some(it.metric) != index || current.contains(&it.hash));
+                !series.is_empty()
             });
         }
     }
@@ -234,7 +208,7 @@ impl Recorder {
         let labels: Vec<_> =
             labels.map(|(name, value)| Label::new(*name, value.to_string())).collect();
         let key = Key::from_parts(metric.name, labels);
-        if let Some(durations) = self.shard(&key).get_histogram(&key) {
+        if let Some(Value::Histogram(durations)) = self.find(self.group_of(&key), &key) {
             durations.exemplify(exemplar);
         }
     }
@@ -248,49 +222,20 @@ impl Recorder {
     /// The same in either format, piece by piece: the page of 10,000 methods has 60 MB. All values
     /// are read now.
     pub fn pieces(&self, format: Format, cpu_seconds: f64) -> impl Iterator<Item = String> + use<> {
-        let mut parts: IndexMap<&str, Vec<Part>> =
-            ALL.iter().map(|metric| (metric.name, Vec::new())).collect();
-        let mut add = |key: &Key, part| {
-            if let Some(parts) = parts.get_mut(key.name()) {
-                parts.push(part);
-            }
-        };
-        let late = std::mem::take(&mut *self.0.late.lock());
-        let is_late = |key: &Key| {
-            !late.is_empty()
-                && [GATEWAY_RESPONSES.name, INTEGRATION_FAILURES.name, UNROUTED.name]
-                    .contains(&key.name())
-                && matches!(Subject::of(key), Some(Subject::Stage { api, stage })
-                    if late.contains(&[api, stage].map(str::to_owned)))
-        };
-        for registry in &self.0.shards {
-            registry.visit_counters(|key, value| {
-                add(key, Part::Text(line(key, if is_late(key) { 0 } else { value.get() })));
-            });
-            registry.visit_gauges(|key, value| {
-                add(key, Part::Text(line(key, f64::from_bits(value.load(Acquire)))))
-            });
-            registry.visit_histograms(|key, it| add(key, Part::Histogram(it.read(key, format))));
-        }
-        let end = if format == Format::OpenMetrics { "# EOF\n" } else { "" };
-        let last = vec![Part::Text(format!("{} {cpu_seconds}\n{end}", CPU.name))];
-        let metrics = ALL.iter().zip(parts.into_values()).chain([(&CPU, last)]);
-        let mut parts =
-            metrics.filter(|(_, series)| !series.is_empty()).flat_map(move |(metric, series)| {
-                [Part::Text(head(metric, format))].into_iter().chain(series)
-            });
-        std::iter::from_fn(move || {
-            let mut piece = String::with_capacity(PIECE + PIECE / 8);
-            while piece.len() < PIECE
-                && let Some(part) = parts.next()
-            {
-                match part {
-                    Part::Text(text) => piece.push_str(&text),
-                    Part::Histogram(reading) => reading.write(&mut piece),
+        const FAILURES: [&str; 3] =
+            [GATEWAY_RESPONSES.name, INTEGRATION_FAILURES.name, UNROUTED.name];
+        let (mut page, late) = (Page::new(format), std::mem::take(&mut *self.0.late.lock()));
+        for shard in &self.0.shards {
+            for group in shard.read().values() {
+                let is_late = !late.is_empty()
+                    && matches!(Subject::of(&group.key), Some(Subject::Stage { api, stage })
+                        if late.contains(&[api, stage].map(str::to_owned)));
+                for series in &group.series {
+                    page.add(series, is_late && FAILURES.contains(&ALL[series.metric].name));
                 }
             }
-            (!piece.is_empty()).then_some(piece)
-        })
+        }
+        page.finish(cpu_seconds)
     }
 }
 
@@ -301,38 +246,24 @@ impl metrics::Recorder for Recorder {
     fn describe_histogram(&self, _: KeyName, _: Option<Unit>, _: SharedString) {}
 
     fn register_counter(&self, key: &Key, _: &Metadata<'_>) -> Counter {
-        self.shard(key).get_or_create_counter(key, |value| Counter::from_arc(Arc::clone(value)))
+        let Some(Value::Counter(value)) = self.register(key, || Value::Counter(Arc::default()))
+        else {
+            return Counter::noop();
+        };
+        Counter::from_arc(value)
     }
 
     fn register_gauge(&self, key: &Key, _: &Metadata<'_>) -> Gauge {
-        self.shard(key).get_or_create_gauge(key, |value| Gauge::from_arc(Arc::clone(value)))
+        self.gauge(key)
     }
 
     fn register_histogram(&self, key: &Key, _: &Metadata<'_>) -> Histogram {
-        self.shard(key).get_or_create_histogram(key, |value| Histogram::from_arc(Arc::clone(value)))
+        let Some(Value::Histogram(value)) = self.register(key, || Value::Histogram(Arc::default()))
+        else {
+            return Histogram::noop();
+        };
+        Histogram::from_arc(value)
     }
-}
-
-/// A part of the page.
-enum Part {
-    Text(String),
-    Histogram(Box<Reading>),
-}
-
-/// The lines above a metric's series.
-fn head(Metric { name, kind, help, .. }: &Metric, format: Format) -> String {
-    // OpenMetrics names a counter without the suffix of its samples.
-    let name =
-        name.strip_suffix("_total").filter(|_| format == Format::OpenMetrics).unwrap_or(name);
-    let kind = match kind {
-        Kind::Counter => "counter",
-        Kind::Gauge => "gauge",
-        Kind::Histogram => "histogram",
-    };
-    let mut text = String::new();
-    write_help_line(&mut text, name, None, None, help);
-    write_type_line(&mut text, name, None, None, kind);
-    text
 }
 
 #[cfg(test)]

@@ -1,18 +1,16 @@
 //! The values of counters, gauges and histograms, and their lines on the metrics page.
 
-use std::fmt::{Display, Write};
+use std::fmt::Write;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, LazyLock};
 
-use indexmap::IndexMap;
 use metrics::atomics::AtomicU64;
 use metrics::{CounterFn, HistogramFn, Key};
-use metrics_exporter_prometheus::LabelSet;
-use metrics_exporter_prometheus::formatting::write_metric_line;
-use metrics_util::registry::Storage;
+use metrics_exporter_prometheus::formatting::sanitize_label_value;
 use parking_lot::Mutex;
 
 use super::{Exemplar, Format};
+use crate::metrics::ALL;
 use crate::per_thread::Striped;
 
 /// Upper bounds of the histograms' buckets, in seconds: from a tenth of a millisecond to the
@@ -28,24 +26,48 @@ static BOUND_LABELS: LazyLock<Vec<String>> = LazyLock::new(|| {
     bounds.map(|bound| format!("le=\"{bound}\"}} ")).collect()
 });
 
-/// Makes the values of new series. Their handles are references to them.
-pub(super) struct Values;
+/// One series.
+pub(super) struct Series {
+    /// The hash of its key, which tells it from the others of its subject.
+    pub(super) hash: u64,
+    /// Its metric's index in [`ALL`].
+    pub(super) metric: usize,
+    /// Its name and labels, as the page shows them.
+    pub(super) name: Box<str>,
+    pub(super) value: Value,
+}
 
-impl Storage<Key> for Values {
-    type Counter = Arc<Count>;
-    type Gauge = Arc<AtomicU64>;
-    type Histogram = Arc<Durations>;
-
-    fn counter(&self, _: &Key) -> Self::Counter {
-        Arc::default()
+impl Series {
+    /// Returns `None` for a metric that is not declared.
+    pub(super) fn new(key: &Key, value: Value) -> Option<Self> {
+        let metric = ALL.iter().position(|metric| metric.name == key.name())?;
+        let mut name = String::with_capacity(256) + key.name();
+        for (index, label) in key.labels().enumerate() {
+            let is_plain = !label.value().bytes().any(|byte| matches!(byte, b'"' | b'\\' | b'\n'));
+            let escaped = (!is_plain).then(|| sanitize_label_value(label.value()));
+            let text = escaped.as_deref().unwrap_or(label.value());
+            name.extend([if index == 0 { "{" } else { "," }, label.key(), "=\"", text, "\""]);
+        }
+        name.extend(key.labels().next().map(|_| '}'));
+        Some(Self { hash: key.get_hash(), metric, name: name.as_str().into(), value })
     }
+}
 
-    fn gauge(&self, _: &Key) -> Self::Gauge {
-        Arc::default()
-    }
+/// The value of a series. Its handles are further references.
+#[derive(Clone)]
+pub(super) enum Value {
+    Counter(Arc<Count>),
+    Gauge(Arc<AtomicU64>),
+    Histogram(Arc<Durations>),
+}
 
-    fn histogram(&self, _: &Key) -> Self::Histogram {
-        Arc::default()
+impl Value {
+    pub(super) fn has_handles(&self) -> bool {
+        match self {
+            Self::Counter(value) => Arc::strong_count(value) > 1,
+            Self::Gauge(value) => Arc::strong_count(value) > 1,
+            Self::Histogram(value) => Arc::strong_count(value) > 1,
+        }
     }
 }
 
@@ -105,20 +127,20 @@ impl Durations {
         self.exemplars.lock().get_or_insert_default()[bucket] = Some(exemplar);
     }
 
-    pub(super) fn read(&self, key: &Key, format: Format) -> Box<Reading> {
+    pub(super) fn read(&self, series: &str, format: Format) -> Reading {
         let parts = || self.buckets.parts();
-        Box::new(Reading {
-            series: line(key, ""),
+        Reading {
+            series: series.to_owned(),
             counts: std::array::from_fn(|at| parts().map(|it| it.counts[at].load(Relaxed)).sum()),
             seconds: parts().map(|it| it.nanoseconds.load(Relaxed) as f64).sum::<f64>() / 1e9,
             exemplars: self.exemplars.lock().clone().filter(|_| format == Format::OpenMetrics),
-        })
+        }
     }
 }
 
 /// A histogram at one moment, a tenth as large as its lines.
 pub(super) struct Reading {
-    /// Its name and labels, as a line without a value.
+    /// Its name and labels.
     series: String,
     counts: [u64; BOUNDS.len() + 1],
     seconds: f64,
@@ -127,7 +149,7 @@ pub(super) struct Reading {
 
 impl Reading {
     pub(super) fn write(&self, text: &mut String) {
-        let series = self.series.trim_end();
+        let series = &self.series;
         let (name, labels) = series.split_at(series.find('{').unwrap_or(series.len()));
         let start = match labels.strip_suffix('}') {
             Some(open) => [name, "_bucket", open, ","].concat(),
@@ -147,12 +169,4 @@ impl Reading {
         }
         let _ = writeln!(text, "{name}_sum{labels} {}\n{name}_count{labels} {count}", self.seconds);
     }
-}
-
-/// The line of a counter or a gauge.
-pub(super) fn line(key: &Key, value: impl Display) -> String {
-    let labels = LabelSet::from_key_and_global(key, &IndexMap::new());
-    let mut text = String::with_capacity(128);
-    write_metric_line::<&str, _>(&mut text, key.name(), None, &labels, None, value, None);
-    text
 }
