@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use super::log_event::{Destination, LogEvent, push_plain};
+use super::log_event::{Destination, LogEvent, Target, push_plain};
 use super::queue::Queue;
 use turnpike_model::rest::AccessLog as Settings;
 
@@ -37,9 +37,9 @@ const USUAL_VALUE: usize = 16;
 #[derive(Debug, PartialEq)]
 pub struct AccessLog {
     /// What the node's log calls the destinations of the stage and of its canary.
-    printed: [Arc<Destination>; 2],
+    printed: Arc<[Target; 2]>,
     /// The groups of the stage and of its canary, if the destination's ARN names any.
-    groups: Option<[Arc<Destination>; 2]>,
+    groups: Option<Arc<[Target; 2]>>,
     /// Each variable behind the text before it.
     parts: Vec<(String, Variable)>,
     end: String,
@@ -137,7 +137,8 @@ impl AccessLog {
         let settings = settings?;
         let format = settings.format.as_deref().filter(|format| !format.is_empty())?;
         let arn = settings.destination_arn.clone()?;
-        let both = |own: Arc<Destination>| [Arc::clone(&own), own.of_canary()];
+        let both =
+            |own: Arc<Destination>| Arc::new([Arc::clone(&own), own.of_canary()].map(Target::new));
         let (groups, (parts, end)) = (Destination::of_arn(&arn).map(both), parse(format));
         let capacity =
             parts.iter().fold(end.len(), |sum, (text, _)| sum + text.len() + USUAL_VALUE);
@@ -159,11 +160,11 @@ impl AccessLog {
         is_canary: bool,
         value: impl Fn(&Variable, Reader, &mut Vec<u8>),
     ) {
-        let push = |queue: &Queue<_>, [own, canary]: &[Arc<Destination>; 2], line: String| {
+        let push = |queue: &Queue<_>, [own, canary]: &[Target; 2], line: String| {
             let again = is_canary.then(|| line.clone());
-            queue.push(LogEvent::new(own, now, line));
+            queue.push(LogEvent::new(own.get(), now, line));
             if let Some(line) = again {
-                queue.push(LogEvent::new(canary, now, line));
+                queue.push(LogEvent::new(canary.get(), now, line));
             }
         };
         let line = self.line(Reader::Group, &value);

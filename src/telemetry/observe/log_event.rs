@@ -1,10 +1,11 @@
 //! Log events on their way to a log group.
 
-use std::fmt::Write;
-use std::sync::Arc;
+use std::fmt::{self, Write};
+use std::sync::{Arc, OnceLock};
 
 use indexmap::IndexMap;
 
+use super::per_thread::Striped;
 use super::queue::Item;
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::logs::{LogGroup, rest_execution_group};
@@ -64,6 +65,31 @@ impl Destination {
     }
 }
 
+/// A destination of which each busy thread has a copy, because every event counts a reference.
+pub(crate) struct Target(Arc<Destination>, Striped<OnceLock<Arc<Destination>>>);
+
+impl Target {
+    pub(crate) fn new(destination: Arc<Destination>) -> Self {
+        Self(destination, Striped::default())
+    }
+
+    pub(crate) fn get(&self) -> &Arc<Destination> {
+        self.1.part().get_or_init(|| Arc::new(Destination::clone(&self.0)))
+    }
+}
+
+impl PartialEq for Target {
+    fn eq(&self, other: &Self) -> bool {
+        self.0 == other.0
+    }
+}
+
+impl fmt::Debug for Target {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
 /// A log event.
 #[derive(Clone, Debug)]
 pub struct LogEvent {
@@ -97,7 +123,7 @@ pub fn by_destination(events: Vec<LogEvent>) -> Vec<Vec<LogEvent>> {
     let mut last = 0;
     for event in events {
         // Most events go where the one before went, and need no hashing.
-        if lists.get_index(last).is_none_or(|(to, _)| !Arc::ptr_eq(to, &event.destination)) {
+        if lists.get_index(last).is_none_or(|(to, _)| *to != event.destination) {
             let entry = lists.entry(Arc::clone(&event.destination));
             last = entry.index();
             entry.or_default();

@@ -1,20 +1,27 @@
-//! A bounded queue between requests and whoever writes down what they did. Adding takes no lock and
-//! never waits: what does not fit is dropped and counted.
+//! A bounded queue between requests and whoever writes down what they did. An item that does not fit
+//! is dropped and counted.
+//!
+//! Busy threads each add to their own lane, and reserve room for many items at once. The reader merges
+//! the lanes by time.
 
+use std::collections::VecDeque;
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::{AcqRel, Acquire};
-use std::sync::mpsc::{Receiver, Sender, channel};
+use std::time::Instant;
 
 use metrics::{Counter, counter};
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 use super::metrics::{TELEMETRY_DELIVERED, TELEMETRY_DROPPED};
+use super::per_thread::Striped;
 
 /// Maximum size of what waits in one queue, in bytes: some seconds of 20,000 lines a second.
 const CAPACITY: usize = 32 << 20;
+/// Room that a lane reserves for later items, in bytes.
+const RESERVATION: usize = 32 << 10;
 
 /// What can wait in a queue.
 pub trait Item {
@@ -30,27 +37,40 @@ pub struct Queue<T>(Arc<Inner<T>>);
 
 struct Inner<T> {
     destination: &'static str,
-    sender: Sender<T>,
-    receiver: Mutex<Receiver<T>>,
-    size: AtomicUsize,
+    lanes: Striped<Mutex<Lane<T>>>,
+    /// The items that have left their lanes, and their size.
+    merged: Mutex<(VecDeque<T>, usize)>,
+    /// The size of all items, and the room of the lanes. Zero if the queue is empty.
+    reserved: AtomicUsize,
     filled: Notify,
     delivered: Counter,
     overflowed: Counter,
     failed: Counter,
 }
 
+struct Lane<T> {
+    items: Vec<(Instant, T)>,
+    /// Reserved bytes that no item takes yet.
+    room: usize,
+}
+
+impl<T> Default for Lane<T> {
+    fn default() -> Self {
+        Self { items: Vec::new(), room: 0 }
+    }
+}
+
 impl<T: Item> Queue<T> {
     /// An empty queue. Metrics show it by the name of its destination.
     pub fn new(destination: &'static str) -> Self {
-        let (sender, receiver) = channel();
         let labels = [("signal", T::SIGNAL), ("destination", destination)];
         let dropped =
             |why| counter!(TELEMETRY_DROPPED.name, &[labels[0], labels[1], ("reason", why)]);
         Self(Arc::new(Inner {
             destination,
-            sender,
-            receiver: Mutex::new(receiver),
-            size: AtomicUsize::new(0),
+            lanes: Striped::default(),
+            merged: Mutex::default(),
+            reserved: AtomicUsize::new(0),
             filled: Notify::new(),
             delivered: counter!(TELEMETRY_DELIVERED.name, &labels),
             overflowed: dropped("queue_full"),
@@ -60,39 +80,61 @@ impl<T: Item> Queue<T> {
 
     /// Adds an item, or drops it if the queue is full.
     pub fn push(&self, item: T) {
-        let size = item.size();
-        let grown = |used: usize| Some(used + size).filter(|used| *used <= CAPACITY);
-        let Ok(before) = self.0.size.fetch_update(AcqRel, Acquire, grown) else {
-            return self.0.overflowed.increment(1);
-        };
-        // The receiver lives as long as the sender.
-        let _ = self.0.sender.send(item);
-        if before == 0 {
-            self.0.filled.notify_one();
+        let (size, mut lane) = (item.size(), self.0.lanes.part().lock());
+        if let missing @ 1.. = size.saturating_sub(lane.room) {
+            let more = |used: usize| (missing + RESERVATION).min(CAPACITY - used);
+            let grown = |used| (more(used) >= missing).then(|| used + more(used));
+            let Ok(before) = self.0.reserved.fetch_update(AcqRel, Acquire, grown) else {
+                return self.0.overflowed.increment(1);
+            };
+            lane.room += more(before);
+            if before == 0 {
+                self.0.filled.notify_one();
+            }
         }
+        lane.room -= size;
+        lane.items.push((Instant::now(), item));
+    }
+
+    /// Empties the lanes.
+    fn merged(&self) -> MutexGuard<'_, (VecDeque<T>, usize)> {
+        let mut merged = self.0.merged.lock();
+        // All are locked together, so that no item is taken without the earlier items of other lanes.
+        let locked = Vec::from_iter(self.0.lanes.parts().map(Mutex::lock));
+        let lanes = Vec::from_iter(locked.into_iter().map(|mut lane| std::mem::take(&mut *lane)));
+        self.0.reserved.fetch_sub(lanes.iter().map(|lane| lane.room).sum(), AcqRel);
+        let mut items = Vec::from_iter(lanes.into_iter().flat_map(|lane| lane.items));
+        items.sort_by_key(|(added, _)| *added);
+        merged.1 += items.iter().map(|(_, item)| item.size()).sum::<usize>();
+        merged.0.extend(items.into_iter().map(|(_, item)| item));
+        merged
     }
 
     /// The size of what waits, in bytes.
     pub fn size(&self) -> usize {
-        self.0.size.load(Acquire)
+        self.merged().1
     }
 
     /// Waits until the queue is not empty. For one task at a time.
     pub async fn filled(&self) {
-        while self.size() == 0 {
+        while self.0.reserved.load(Acquire) == 0 {
             self.0.filled.notified().await;
         }
     }
 
     /// Takes the oldest items, until they have at least this number of bytes or none is left.
     pub fn take(&self, bytes: usize) -> Vec<T> {
-        let (receiver, mut items, mut size) = (self.0.receiver.lock(), Vec::new(), 0);
+        let (mut merged, mut items, mut size) = (self.merged(), Vec::new(), 0);
         while size < bytes {
-            let Ok(item) = receiver.try_recv() else { break };
+            let Some(item) = merged.0.pop_front() else { break };
             size += item.size();
             items.push(item);
         }
-        self.0.size.fetch_sub(size, AcqRel);
+        merged.1 -= size;
+        if merged.0.is_empty() {
+            merged.0.shrink_to_fit();
+        }
+        self.0.reserved.fetch_sub(size, AcqRel);
         items
     }
 
@@ -132,6 +174,35 @@ mod tests {
         fn size(&self) -> usize {
             CAPACITY / 4
         }
+    }
+
+    impl Item for u32 {
+        const SIGNAL: &'static str = "numbers";
+
+        fn size(&self) -> usize {
+            100
+        }
+    }
+
+    #[test]
+    fn items_of_several_lanes_keep_their_order_and_return_their_room() {
+        let (queue, turn) = (Queue::new("test"), std::sync::Barrier::new(2));
+        let add = |own| {
+            for item in 0..6000_u32 {
+                if item % 2 == own {
+                    queue.push(item);
+                }
+                turn.wait();
+            }
+        };
+        std::thread::scope(|scope| {
+            scope.spawn(|| add(0));
+            add(1);
+        });
+        assert!(queue.0.lanes.parts().count() > 1);
+        assert_eq!(queue.size(), 600_000);
+        assert_eq!(queue.take(usize::MAX), Vec::from_iter(0..6000));
+        assert_eq!(queue.0.reserved.load(Acquire), 0);
     }
 
     #[test]

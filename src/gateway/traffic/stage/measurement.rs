@@ -1,7 +1,7 @@
 //! Counts what both sides of a stage answer, while a rollout decides between them.
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicI64, AtomicU32, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -14,6 +14,7 @@ use super::copy_budget::CopyBudget;
 use turnpike_model::rest::{Mirror, Trial};
 use turnpike_observe::access_log;
 use turnpike_observe::cache_sample::{CacheSample, Pace};
+use turnpike_observe::per_thread::Striped;
 use turnpike_observe::route_figures::{
     ByRoute, MAX_MEASURED_ROUTES, OTHER_ROUTES, RouteFigures, Served, keep_busiest,
 };
@@ -21,6 +22,8 @@ use turnpike_observe::side_figures::{MAX_COUNTED, OpenRequests, SideFigures, Sid
 
 /// Maximum time for which a request holds a step. It is above the longest timeout of integrations.
 const MAX_OPEN: Duration = Duration::from_secs(16 * 60);
+/// Number of requests that a thread gathers before it adds them to their route's figures.
+const GATHERED: usize = 32;
 
 /// The figures of a measurement on this node.
 #[derive(Clone, Debug)]
@@ -44,15 +47,32 @@ pub struct Measured {
 /// This node's measurements of one route. It is created by the route's first request.
 #[derive(Default)]
 pub struct RouteRecorder {
-    /// The measurements, which a request locks for a few additions.
+    /// The measurements, without the gathered requests.
     pub figures: Mutex<RouteFigures>,
+    /// Requests with their sides and times, so that busy threads rarely take the lock above.
+    gathered: Striped<Mutex<Vec<(Side, Served, Duration)>>>,
     /// The number of callers' requests in progress.
-    pub(crate) open: AtomicU64,
+    pub(crate) open: Striped<AtomicI64>,
     /// The number of mirrored requests in progress.
     pub copies: AtomicU32,
     /// The base's latest response to a mirrored request that can't be repeated.
     pub previous: Mutex<Option<Arc<MirroredResponse>>>,
     sample: Mutex<CacheSample>,
+}
+
+impl RouteRecorder {
+    fn add(&self, gathered: &mut Vec<(Side, Served, Duration)>) {
+        let mut figures = self.figures.lock();
+        for (side, served, time) in gathered.drain(..) {
+            figures.record(side == Side::Canary, served, time);
+        }
+    }
+
+    /// The measurements of all requests so far.
+    fn read(&self) -> RouteFigures {
+        self.gathered.parts().for_each(|part| self.add(&mut part.lock()));
+        self.figures.lock().clone()
+    }
 }
 
 /// The parts of a response that a mirror step compares.
@@ -81,17 +101,18 @@ pub(super) struct Measurement {
     copies: Arc<CopyBudget>,
     /// The number of requests in `canary`.
     measured: AtomicU64,
-    /// The canary's open requests in the order of their start, each with its start and the value of
-    /// `measured` then.
-    open: Mutex<BTreeMap<u64, (Instant, u64)>>,
+    open: Striped<OpenList>,
 }
 
+/// Open requests of the canary, each with its start and the value of `measured` then.
+type OpenList = Arc<Mutex<BTreeMap<u64, (Instant, u64)>>>;
+
 /// A request of the canary. Its step waits for it until this is dropped.
-pub(crate) struct OpenRequest(Arc<Measurement>, u64);
+pub(crate) struct OpenRequest(OpenList, u64);
 
 impl Drop for OpenRequest {
     fn drop(&mut self) {
-        self.0.open.lock().remove(&self.1);
+        self.0.lock().remove(&self.1);
     }
 }
 
@@ -114,7 +135,7 @@ impl Measurement {
         let number = number?;
         let routes = had.map(|had| had.routes.lock().clone()).unwrap_or_default();
         let routes = routes.into_iter().map(|(name, route)| {
-            let figures = Mutex::new(route.figures.lock().for_next_step());
+            let figures = Mutex::new(route.read().for_next_step());
             (name, Arc::new(RouteRecorder { figures, ..RouteRecorder::default() }))
         });
         Some(Arc::new(Self {
@@ -126,16 +147,17 @@ impl Measurement {
             sample: Mutex::default(),
             copies: Arc::default(),
             measured: AtomicU64::default(),
-            open: Mutex::default(),
+            open: Striped::default(),
         }))
     }
 
     fn open_requests(&self) -> OpenRequests {
-        let open = self.open.lock();
-        let mut waited = open.values().skip_while(|(started, _)| started.elapsed() > MAX_OPEN);
-        let Some((started, measured)) = waited.next() else { return OpenRequests::default() };
+        let mut waited: Vec<(Instant, u64)> = Vec::new();
+        self.open.parts().for_each(|part| waited.extend(part.lock().values().copied()));
+        waited.retain(|(started, _)| started.elapsed() <= MAX_OPEN);
+        let Some((started, measured)) = waited.iter().min() else { return OpenRequests::default() };
         OpenRequests {
-            count: 1 + waited.count() as u64,
+            count: waited.len() as u64,
             oldest: started.elapsed(),
             measured_since: self.measured.load(Relaxed) - measured,
         }
@@ -205,10 +227,11 @@ impl CompiledTrial {
 
     /// Notes the start of a request that the canary serves.
     pub(crate) fn open(&self) -> OpenRequest {
-        let mut open = self.measurement.open.lock();
+        let list = self.measurement.open.part();
+        let mut open = list.lock();
         let key = open.last_key_value().map_or(0, |(last, _)| last + 1);
         open.insert(key, (Instant::now(), self.measurement.measured.load(Relaxed)));
-        OpenRequest(Arc::clone(&self.measurement), key)
+        OpenRequest(Arc::clone(list), key)
     }
 
     /// Decides where a request counts. `cached` is its route, if that is cached on either side.
@@ -252,7 +275,11 @@ impl CompiledTrial {
     /// Records a request for its route.
     pub(crate) fn record_route(&self, route: &RouteRecorder, side: Side, served: Served) {
         let now = self.measurement.began.elapsed();
-        route.figures.lock().record(side == Side::Canary, served, now);
+        let mut gathered = route.gathered.part().lock();
+        gathered.push((side, served, now));
+        if gathered.len() >= GATHERED {
+            route.add(&mut gathered);
+        }
     }
 
     /// What has been recorded so far.
@@ -262,8 +289,9 @@ impl CompiledTrial {
         let open = self.measurement.open_requests();
         let routes = routes.lock().clone();
         let routes = routes.into_iter().filter_map(|(name, route)| {
-            let mut figures = route.figures.lock().clone();
-            figures.periods.open = route.open.load(Relaxed);
+            let mut figures = route.read();
+            let open: i64 = route.open.parts().map(|part| part.load(Relaxed)).sum();
+            figures.periods.open = open.try_into().unwrap_or_default();
             figures.periods.earlier_base.take_if(|_| !self.is_alone);
             (figures != RouteFigures::default()).then_some((name, figures))
         });

@@ -30,6 +30,7 @@ use replay::Original;
 use turnpike_http::Reply;
 use turnpike_model::rest::Mirror;
 use turnpike_observe::mirror_figures::{Difference, Kind};
+use turnpike_observe::per_thread::Local;
 use turnpike_observe::route_figures::Served;
 
 pub(super) use replay::Worker;
@@ -61,7 +62,8 @@ pub(super) struct Job {
 pub(super) fn select(located: &mut Located, outcome: &Outcome) -> Option<Job> {
     let settings = Arc::clone(located.stage.trial()?.mirror.as_ref()?);
     let compared = outcome.context().compared.as_ref().filter(|it| it.is_routed_by_base)?;
-    let (route, verb) = (&compared.route, trial::verb(&located.stage, &located.request));
+    let (route, verb) =
+        (Local::shared(&compared.route), trial::verb(&located.stage, &located.request));
     // A lost route needs no copy, so it is found for all methods. CORS may replace `OPTIONS`
     // routes.
     if compared.is_lost && verb != Method::OPTIONS {

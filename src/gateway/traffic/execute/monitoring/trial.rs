@@ -1,7 +1,6 @@
 //! Counts a request for the trial of its stage's canary, if one is being measured.
 
 use std::rc::Rc;
-use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
@@ -13,6 +12,7 @@ use crate::message::{Head, Refusal};
 use crate::stage::{CompiledMethod, CompiledStage, CompiledTrial, Side};
 use turnpike_http::{Known, Reply};
 use turnpike_model::rest::{ApiKeySource, GatewayResponseType};
+use turnpike_observe::per_thread::Local;
 use turnpike_observe::route_figures::RouteFigures;
 use turnpike_observe::served::{Content, Served};
 
@@ -105,9 +105,9 @@ fn attribute(stage: &CompiledStage, matches: [Option<&CompiledMethod>; 2]) -> Op
             && base.scopes == canary.scopes
             && (!is_function || stage.base.variables == other.variables)
     });
-    route.open.fetch_add(1, Relaxed);
+    route.open.part().fetch_add(1, Relaxed);
     Some(Compared {
-        route: Arc::clone(route),
+        route: Local::of(route),
         is_lost: canary.is_none(),
         is_routed_by_base: base.is_some(),
         is_cached: matches.iter().flatten().any(|it| it.staged.cache.is_some()),

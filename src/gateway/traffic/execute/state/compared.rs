@@ -9,12 +9,13 @@ use tokio::sync::oneshot;
 
 use crate::stage::{CachedResponse, CompiledTrial, RouteRecorder, Sampled, Side};
 use turnpike_http::Headers;
+use turnpike_observe::per_thread::Local;
 use turnpike_observe::served::{Content, Served};
 
 /// A request's place in the comparison of the base with the canary.
 pub(crate) struct Compared {
     /// The measurements of the request's route.
-    pub(crate) route: Arc<RouteRecorder>,
+    pub(crate) route: Local<RouteRecorder>,
     /// Whether the base has a route for the request, and the canary has none.
     pub(crate) is_lost: bool,
     /// Whether the base has a route for the request.
@@ -47,7 +48,7 @@ impl Compared {
     /// Removes the request from its route's open requests.
     pub(crate) fn close(&self) {
         if !self.is_measured.replace(true) {
-            self.route.open.fetch_sub(1, Relaxed);
+            self.route.open.part().fetch_sub(1, Relaxed);
         }
     }
 
