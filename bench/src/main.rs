@@ -30,6 +30,7 @@ mod stacks;
 mod suite;
 mod websocket;
 
+mod floor;
 mod gateway;
 mod grpc_upstream;
 mod jobs;
@@ -132,6 +133,9 @@ enum Command {
     /// WebSocket connections that idle or echo
     #[command(hide = true)]
     WebsocketLoad(websocket::LoadOptions),
+    /// A relay that only copies bytes: the least that a proxy can cost
+    #[command(hide = true)]
+    Floor(floor::Options),
     /// A gRPC server that echoes
     #[command(hide = true)]
     GrpcUpstream,
@@ -195,6 +199,7 @@ async fn run(command: Command) -> anyhow::Result<()> {
         Command::WebsocketLoad(options) => Box::pin(websocket::load(options)).await,
         Command::WebsocketYardstick(options) => Box::pin(websocket::yardstick(options)).await,
         Command::Node(options) => Box::pin(node::run(options)).await,
+        Command::Floor(options) => floor::run(options).await,
         Command::GrpcUpstream => grpc_upstream::run().await,
         Command::Load(options) => load::run(options).await,
         Command::Upstream(options) => upstream::run(options).await,

@@ -24,6 +24,7 @@ pub(super) struct Issuer {
     pub(super) url: String,
     /// An identity token, signed with RS256.
     pub(super) token: String,
+    key: KeyPair,
 }
 
 impl Issuer {
@@ -39,14 +40,31 @@ impl Issuer {
             "keys": [{ "kty": "RSA", "kid": "bench", "n": modulus, "e": "AQAB" }],
         });
         tokio::spawn(publish(listener, document.to_string()));
-        Ok(Issuer { token: token(&key, &url)?, url })
+        Ok(Issuer { token: token(&key, &url, 0)?, url, key })
+    }
+
+    /// Signs a token for each of this number of users, on all cores.
+    pub(super) fn tokens(&self, count: u32) -> anyhow::Result<Vec<String>> {
+        let (users, cores) =
+            (Vec::from_iter(0..count), std::thread::available_parallelism()?.get());
+        let sign = |users: &[u32]| {
+            Vec::from_iter(users.iter().map(|user| token(&self.key, &self.url, *user)))
+        };
+        std::thread::scope(|scope| {
+            let parts = users.chunks(users.len().div_ceil(cores));
+            let threads = Vec::from_iter(parts.map(|part| scope.spawn(move || sign(part))));
+            threads
+                .into_iter()
+                .flat_map(|thread| thread.join().expect("signing does not panic"))
+                .collect()
+        })
     }
 }
 
-fn token(key: &KeyPair, issuer: &str) -> anyhow::Result<String> {
+fn token(key: &KeyPair, issuer: &str, user: u32) -> anyhow::Result<String> {
     let now = system::unix_seconds()?;
     let claims = json!({
-        "sub": "7d8ca528-4931-4254-9273-ea5ee853f271", "cognito:username": "ann",
+        "sub": format!("7d8ca528-4931-4254-9273-{user:012x}"), "cognito:username": "ann",
         "email": "ann@example.com", "iss": issuer, "aud": "bench", "token_use": "id",
         "iat": now, "exp": now + LIFETIME,
     });

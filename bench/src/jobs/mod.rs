@@ -18,8 +18,10 @@ use tokio::process::Command;
 
 use crate::cores::{self, Cores};
 use crate::gateway::admin::{Admin, Api, Key};
+use crate::gateway::keys;
 use crate::gateway::turnpike::{self, Addresses, Launch, Node};
 use crate::load::{Call, SERVER_NAME};
+use crate::output;
 use crate::upstream::Upstream;
 use issuer::Issuer;
 pub(crate) use pools::Pool;
@@ -87,12 +89,27 @@ impl Fixture {
         self.site_with(command, 1).await
     }
 
-    /// Like [`site_by`](Self::site_by), with this number of workers.
-    pub(crate) async fn site_with(
+    /// Adds a node with one worker on the gateways' core to a site's cluster.
+    pub(crate) async fn join(
+        &self,
+        site: &Site,
+        program: &Path,
+        number: u32,
+    ) -> anyhow::Result<(Node, Listeners)> {
+        let (command, data) = (
+            cores::pinned(program, &self.cores.gateway),
+            site.directory.path().join(format!("node-{number}")),
+        );
+        self.node(command, 1, data, Some(site.node.addresses.cluster)).await
+    }
+
+    async fn node(
         &self,
         mut command: Command,
         workers: u32,
-    ) -> anyhow::Result<Site> {
+        data: PathBuf,
+        join: Option<SocketAddr>,
+    ) -> anyhow::Result<(Node, Listeners)> {
         // Variables, which earlier releases ignore. The upstream stands in for a collector, and for
         // Lambda.
         for name in ["TURNPIKE_TRACES_TO", "AWS_ENDPOINT_URL_LAMBDA"] {
@@ -100,12 +117,11 @@ impl Fixture {
         }
         command.env("AWS_ACCESS_KEY_ID", "bench").env("AWS_SECRET_ACCESS_KEY", "bench");
         command.env("RUST_LOG", std::env::var("RUST_LOG").as_deref().unwrap_or("warn"));
-        let directory = tempfile::tempdir().context("cannot make a temporary directory")?;
         let launch = Launch {
             program: &self.program,
-            data: directory.path().join("node"),
+            data,
             listen: Addresses::free(),
-            join: None,
+            join,
             secret: turnpike::SECRET,
             cores: &self.cores.gateway,
             workers,
@@ -114,15 +130,42 @@ impl Fixture {
         let tls = format!("--tls-certificates={}/tls", self.directory.path().display());
         let pool = format!("--user-pool={}={}", issuer::POOL, self.issuer.url);
         let node = launch.start_by(command, &["--tls-gateway=127.0.0.1:0", &tls, &pool]).await?;
+        let tls = node.tls_gateway.context("the node does not listen with TLS")?;
+        let listeners = Listeners { plain: node.addresses.gateway, tls };
+        Ok((node, listeners))
+    }
+
+    /// Like [`site_by`](Self::site_by), with this number of workers.
+    pub(crate) async fn site_with(&self, command: Command, workers: u32) -> anyhow::Result<Site> {
+        let directory = tempfile::tempdir().context("cannot make a temporary directory")?;
+        let (node, listeners) =
+            self.node(command, workers, directory.path().join("node"), None).await?;
         let admin = Admin::new(node.addresses.admin)?;
         let (api, key) = api::deploy(&admin, self.upstream.address).await?;
         let http_api = http_api::deploy(&admin, self.upstream.address, &self.issuer.url).await;
         let logged = monitored::deploy(&admin, self.upstream.address, monitored::LOGGED).await?;
         let traced = monitored::deploy(&admin, self.upstream.address, monitored::TRACED).await?;
         let user = Signer::user(node.addresses.admin).await.context("cannot create a user")?;
-        let tls = node.tls_gateway.context("the node does not listen with TLS")?;
-        let listeners = Listeners { plain: node.addresses.gateway, tls };
+
         Ok(Site { node, listeners, admin, api, http_api, logged, traced, key, user, directory })
+    }
+
+    /// A file with the keys or tokens of this number of callers, for [`Call::callers`].
+    pub(crate) fn callers(&self, kind: Kind, count: u32) -> anyhow::Result<PathBuf> {
+        let name = if kind.has_key() { "x-api-key" } else { "Authorization" };
+        let file = self.directory.path().join(format!("{name}-{count}"));
+        if !file.exists() {
+            let values = if kind.has_key() {
+                (0..count).map(keys::value).collect()
+            } else {
+                self.issuer.tokens(count)?
+            };
+            output::save(
+                &file,
+                &String::from_iter(values.iter().map(|value| format!("{name}: {value}\n"))),
+            )?;
+        }
+        Ok(file)
     }
 
     /// A request for the API of `site`, sent to `to`: the site itself, or a peer that imitates it.
@@ -254,4 +297,16 @@ pub(crate) enum Kind {
     Resumed,
     /// In HTTP/2 over TLS.
     Http2,
+}
+
+impl Kind {
+    /// Whether the request has an API key.
+    pub(crate) fn has_key(self) -> bool {
+        matches!(self, Kind::Keyed | Kind::Mix)
+    }
+
+    /// Whether the request's first header field is a caller's key or token.
+    pub(crate) fn has_caller(self) -> bool {
+        self.has_key() || matches!(self, Kind::Jwt | Kind::HttpApiJwt)
+    }
 }

@@ -46,6 +46,16 @@ pub(crate) struct Call {
     /// A file whose lines replace @EACH@ in URL and headers, one request after the other
     #[arg(long, value_name = "FILE")]
     pub(crate) each: Option<PathBuf>,
+    /// A file with one header for each caller. Each request gets one at random, and the Nth line is
+    /// chosen about 1/N times as often as the first
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["body", "body_bytes", "http2"])]
+    pub(crate) callers: Option<PathBuf>,
+    /// Choose the callers one after the other instead
+    #[arg(long, requires = "callers")]
+    pub(crate) in_turn: bool,
+    /// Another port of the URL's host, which gets an equal part of the connections; may be repeated
+    #[arg(long, value_name = "PORT", conflicts_with = "http2")]
+    pub(crate) other_port: Vec<u16>,
 }
 
 impl Call {
@@ -90,7 +100,11 @@ impl Call {
         command
             .args(self.streams.map(|count| format!("--streams={count}")))
             .args(self.grpc.then_some("--grpc"));
-        for (flag, file) in [("--trust", &self.trust), ("--each", &self.each)] {
+        command.args(self.in_turn.then_some("--in-turn"));
+        command.args(self.other_port.iter().map(|port| format!("--other-port={port}")));
+        for (flag, file) in
+            [("--trust", &self.trust), ("--each", &self.each), ("--callers", &self.callers)]
+        {
             if let Some(file) = file {
                 command.arg(flag).arg(file);
             }

@@ -1,5 +1,6 @@
 //! Clients that send one request at a time, in the protocol that the call asks for.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -11,6 +12,7 @@ use tokio::sync::OnceCell;
 
 use super::answer::Answer;
 use super::call::Call;
+use super::callers::Callers;
 use super::target::Target;
 use super::{http1, http2, tls};
 
@@ -22,6 +24,7 @@ pub(crate) struct Clients {
     call: Call,
     /// Never empty.
     targets: Vec<Target>,
+    callers: Option<Callers>,
     sent: AtomicUsize,
 }
 
@@ -29,7 +32,9 @@ impl Clients {
     /// Prepares the requests of a call.
     pub(crate) fn of(call: &Call) -> anyhow::Result<Arc<Clients>> {
         let (call, targets) = (call.clone(), call.targets()?);
-        Ok(Arc::new(Clients { call, targets, sent: 0.into() }))
+        let callers =
+            call.callers.as_ref().map(|file| Callers::read(file, call.in_turn)).transpose()?;
+        Ok(Arc::new(Clients { call, targets, callers, sent: 0.into() }))
     }
 
     /// Makes clients, which connect with their first request.
@@ -43,7 +48,17 @@ impl Clients {
                 http2 = Arc::default();
             }
             let session = tls.as_ref().map(tls::Session::new);
-            Client { all: Arc::clone(self), session, http1: None, http2: Arc::clone(&http2) }
+            let (mut address, others) = (self.targets[0].address, &self.call.other_port);
+            if let Some(port) = others.get(number as usize % (others.len() + 1)) {
+                address.set_port(*port);
+            }
+            Client {
+                all: Arc::clone(self),
+                address,
+                session,
+                http1: None,
+                http2: Arc::clone(&http2),
+            }
         };
         Ok((0..count).map(client).collect())
     }
@@ -52,6 +67,7 @@ impl Clients {
 /// One client.
 pub(crate) struct Client {
     all: Arc<Clients>,
+    address: SocketAddr,
     session: Option<tls::Session>,
     http1: Option<http1::Connection>,
     http2: Arc<OnceCell<SendRequest<Bytes>>>,
@@ -79,7 +95,7 @@ impl Client {
         if self.http1.is_some() || self.http2.initialized() {
             return Ok(());
         }
-        let (address, session) = (self.all.targets[0].address, &mut self.session);
+        let (address, session) = (self.address, &mut self.session);
         let stream = Box::pin(async move {
             let tcp = TcpStream::connect(address).await.context("cannot connect")?;
             tcp.set_nodelay(true)?;
@@ -104,7 +120,9 @@ impl Client {
             return http2::exchange(connection, &target.parts, kept).await;
         }
         let mut connection = self.http1.take().context("not connected")?;
-        let answer = connection.exchange(&target.request, kept).await?;
+        let identified = all.callers.as_ref().map(|callers| callers.identify(&target.request));
+        let answer =
+            connection.exchange(identified.as_ref().unwrap_or(&target.request), kept).await?;
         if answer.close || all.call.reconnect {
             connection.close().await;
         } else {

@@ -5,6 +5,7 @@
 
 mod answer;
 mod call;
+mod callers;
 mod client;
 mod connection;
 pub(crate) mod histogram;

@@ -16,15 +16,7 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 /// Fails unless the response has the upstream's body, byte for byte, and a request that must be
 /// refused is.
 pub(super) async fn check(fixture: &Fixture, kind: Kind, call: &Call) -> anyhow::Result<()> {
-    let path = match kind {
-        Kind::Large => upstream::LARGE_PATH,
-        Kind::Posted => &format!("/{QUERY}"),
-        Kind::Post(bytes) => &format!("{}/{bytes}", upstream::UPLOAD_PATH),
-        Kind::Browser | Kind::Mix => &format!("/{}", browser::QUERY),
-        _ => "/",
-    };
-    let direct = Call::get(format!("http://{}{path}", fixture.upstream.address));
-    compare(kind, &fetch(call).await?, &fetch(&direct).await?.1)?;
+    check_body(fixture, kind, call).await?;
     let header = call.header.iter().map(|header| format!("{header}0")).collect();
     let unauthorized = Call { header, ..call.clone() };
     let wrong = match kind {
@@ -42,6 +34,34 @@ pub(super) async fn check(fixture: &Fixture, kind: Kind, call: &Call) -> anyhow:
         anyhow::ensure!(is_rejected, "a wrong request was answered with {status}");
     }
     Ok(())
+}
+
+/// Addresses a call to the upstream's own path, because the relay changes nothing, and checks it.
+pub(super) async fn for_relay(
+    fixture: &Fixture,
+    kind: Kind,
+    mut call: Call,
+) -> anyhow::Result<Call> {
+    let mut url = reqwest::Url::parse(&call.url)?;
+    url.set_path(match kind {
+        Kind::Post(_) => upstream::UPLOAD_PATH,
+        Kind::Slow => upstream::SLOW_PATH,
+        _ => "/",
+    });
+    call.url = url.into();
+    check_body(fixture, kind, &call).await.map(|()| call)
+}
+
+async fn check_body(fixture: &Fixture, kind: Kind, call: &Call) -> anyhow::Result<()> {
+    let path = match kind {
+        Kind::Large => upstream::LARGE_PATH,
+        Kind::Posted => &format!("/{QUERY}"),
+        Kind::Post(bytes) => &format!("{}/{bytes}", upstream::UPLOAD_PATH),
+        Kind::Browser | Kind::Mix => &format!("/{}", browser::QUERY),
+        _ => "/",
+    };
+    let direct = Call::get(format!("http://{}{path}", fixture.upstream.address));
+    compare(kind, &fetch(call).await?, &fetch(&direct).await?.1)
 }
 
 fn compare(kind: Kind, (status, body): &(u16, Vec<u8>), upstream: &[u8]) -> anyhow::Result<()> {

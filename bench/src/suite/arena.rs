@@ -26,6 +26,8 @@ pub(super) struct Arena {
     pub(super) peers_in: PathBuf,
     /// Number of rounds of a figure that has a target.
     pub(super) rounds: u32,
+    /// Number of callers in the jobs that have most.
+    pub(super) callers: u32,
     /// Duration of a round, in seconds.
     pub(super) seconds: u64,
 }

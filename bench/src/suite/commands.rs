@@ -17,6 +17,8 @@ use crate::values::Spread;
 /// The figures that have a target.
 pub(super) mod names {
     pub(crate) const IDLE_SOCKET: &str = "Idle WebSocket, bytes";
+    pub(crate) const IDLE_NODE: &str = "Memory of a new node, MiB";
+    pub(crate) const SCRAPE: &str = "scrape of metrics, CPU ms";
     pub(crate) const IDLE_TUNNEL: &str = "Idle tunnel, bytes";
     pub(crate) const ECHO: &str = "Echo: CPU time / fastwebsockets'";
     pub(crate) const PUSH: &str = "Push on the owning node, CPU µs";
@@ -66,7 +68,7 @@ fn figures(job: Job) -> &'static [(&'static str, &'static str)] {
         ],
         Job::Start => &[
             ("First start, ms", "states.fresh.start_to_ready_ms"),
-            ("Memory after it, MiB", "states.fresh.resident_mib"),
+            (names::IDLE_NODE, "states.fresh.resident_mib"),
             ("Start with 100 APIs, ms", "states.started.start_to_ready_ms"),
         ],
         Job::Instructions => &[

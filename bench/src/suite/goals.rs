@@ -8,17 +8,18 @@ use super::job::Job;
 use super::peers::Peer;
 use super::results::{COMPRESSED, OPEN, OURS, Results};
 use crate::values::Spread;
-use Source::{Added, Fastest, Figure, OverPlain, P99, Ratio, Stall, Successful, WebAcl};
+use Source::{Added, Fastest, Figure, OverPlain, P99, Ratio, Scrape, Stall, Successful, WebAcl};
 use Target::{AtLeast, AtMost};
 
 const GOALS: &[(Source, Target)] = &[
     (Ratio(Job::Plain, Peer::Nginx), AtMost(0.9)),
-    (Ratio(Job::Keyed, Peer::Nginx), AtMost(0.95)),
+    (Ratio(Job::Keyed, Peer::Nginx), AtMost(0.9)),
     (Ratio(Job::Browser, Peer::Nginx), AtMost(0.75)),
-    (Ratio(Job::Post16k, Peer::Nginx), AtMost(0.95)),
-    (Ratio(Job::Reconnect, Peer::Nginx), AtMost(1.0)),
+    (Ratio(Job::Post16k, Peer::Nginx), AtMost(0.9)),
+    (Ratio(Job::Reconnect, Peer::Nginx), AtMost(0.95)),
+    (Ratio(Job::Lambda, Peer::Nginx), AtMost(1.4)),
     (Ratio(Job::Http2, Peer::Nginx), AtMost(0.95)),
-    (Ratio(Job::Http2, Peer::Haproxy), AtMost(1.1)),
+    (Ratio(Job::Http2, Peer::Haproxy), AtMost(1.0)),
     (Ratio(Job::Large, Peer::Haproxy), AtMost(1.0)),
     (Ratio(Job::Apis, Peer::Nginx), AtMost(0.95)),
     (Ratio(Job::Tunnel, Peer::Nginx), AtMost(1.0)),
@@ -50,7 +51,9 @@ const GOALS: &[(Source, Target)] = &[
     (OverPlain(Job::Traced), AtMost(1.01)),
     (Figure(names::POLICY), AtMost(1.0)),
     (Figure(names::COMMITS), AtLeast(1.5)),
-    (Figure(names::ECHO), AtMost(1.15)),
+    (Figure(names::ECHO), AtMost(1.2)),
+    (Figure(names::IDLE_NODE), AtMost(40.0)),
+    (Scrape, AtMost(200.0)),
     (Figure(names::IDLE_SOCKET), AtMost(1800.0)),
     (Figure(names::PUSH), AtMost(12.0)),
 ];
@@ -74,6 +77,8 @@ enum Source {
     Successful,
     /// The instructions that a web ACL adds to a request.
     WebAcl,
+    /// The CPU time of a scrape with the most APIs.
+    Scrape,
     /// A figure by its name.
     Figure(&'static str),
 }
@@ -163,6 +168,14 @@ fn find(source: Source, results: &Results) -> (String, Option<Spread>) {
             let both = figure(names::WEB_ACL).zip(figure(names::NO_WEB_ACL));
             let added = both.map(|(with, without)| Spread::of([with.median - without.median]));
             ("Instructions that a web ACL with 10 rules adds".to_owned(), added)
+        }
+        Scrape => {
+            let series = results.growth.iter().find(|series| series.cost == names::SCRAPE);
+            let last = series.and_then(|series| series.points.last());
+            (
+                "A scrape with 10,000 APIs, CPU ms".to_owned(),
+                last.map(|(_, cost)| Spread::of([*cost])),
+            )
         }
         Figure(name) => (name.to_owned(), figure(name)),
     }

@@ -58,6 +58,12 @@ pub(super) enum Job {
     Lambda,
     /// TLS, key, log, web ACL and pool
     Mix,
+    /// API keys, with more callers and nodes
+    ManyKeyed,
+    /// JWTs, with more callers and nodes
+    ManyJwt,
+    /// The mix, with more callers and nodes
+    ManyMix,
     /// A WebSocket echo through a tunnel
     Tunnel,
     /// A unary gRPC call over TLS
@@ -107,9 +113,19 @@ impl Job {
         value.and_then(|value| value.get_help().map(ToString::to_string)).unwrap_or_default()
     }
 
+    /// The job that this one repeats with more callers and nodes, or else this one.
+    pub(super) fn base(self) -> Job {
+        match self {
+            Job::ManyKeyed => Job::Keyed,
+            Job::ManyJwt => Job::Jwt,
+            Job::ManyMix => Job::Mix,
+            other => other,
+        }
+    }
+
     /// The request of a job that is a duel.
     pub(super) fn request(self) -> Option<Kind> {
-        Some(match self {
+        Some(match self.base() {
             Job::Plain | Job::Crowd => Kind::Plain,
             Job::Keyed => Kind::Keyed,
             Job::Full => Kind::Full,

@@ -64,6 +64,9 @@ pub(crate) struct Options {
     /// browser's header fields, and use a quarter of the connections
     #[arg(long)]
     training: bool,
+    /// Number of callers in the jobs that have most
+    #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
+    callers: u32,
     /// Five rounds of one second, instead of nine of three
     #[arg(long)]
     quick: bool,
@@ -118,7 +121,16 @@ async fn arena(options: &Options, results: &mut Results) -> anyhow::Result<Arena
     let (rounds, seconds) = (options.rounds.unwrap_or(rounds), options.seconds.unwrap_or(seconds));
     results.round_seconds = seconds;
     let (baseline, is_training) = (options.baseline.clone(), options.training);
-    Ok(Arena { fixture, baseline, is_training, peers, peers_in, rounds, seconds })
+    Ok(Arena {
+        fixture,
+        baseline,
+        is_training,
+        peers,
+        peers_in,
+        rounds,
+        callers: options.callers,
+        seconds,
+    })
 }
 
 async fn measure(

@@ -14,13 +14,15 @@ use crate::jobs::{Fixture, Kind, Listeners, Site, web_acl};
 use crate::process::{self, Process};
 use crate::{cores, options};
 
-/// Number of API keys that gateways know besides the one in use.
+/// Number of API keys that gateways know, unless a job has more.
 pub(super) const KEYS: u32 = 1000;
 /// Timeout for a proxy to listen.
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The jobs that are compared with nginx and HAProxy only.
-const REAL_TRAFFIC: [Job; 9] = [
+const REAL_TRAFFIC: [Job; 11] = [
+    Job::ManyKeyed,
+    Job::ManyMix,
     Job::Post1k,
     Job::Post16k,
     Job::Post1m,
@@ -30,6 +32,23 @@ const REAL_TRAFFIC: [Job; 9] = [
     Job::Pool,
     Job::Lambda,
     Job::Mix,
+];
+
+/// The jobs that have a floor. The relay cannot translate HTTP/2, and does not splice long bodies.
+const RELAYED: [Job; 13] = [
+    Job::Plain,
+    Job::Keyed,
+    Job::Tls,
+    Job::Crowd,
+    Job::Post1k,
+    Job::Post16k,
+    Job::Reconnect,
+    Job::Browser,
+    Job::Slow,
+    Job::Lambda,
+    Job::Mix,
+    Job::ManyKeyed,
+    Job::ManyMix,
 ];
 
 /// A peer.
@@ -43,6 +62,8 @@ pub(super) enum Peer {
     Node,
     Etcd,
     Fastwebsockets,
+    /// The floor: it only copies bytes
+    Relay,
 }
 
 /// The configuration variants of a proxy. Only nginx and HAProxy distinguish these.
@@ -50,6 +71,8 @@ pub(super) enum Peer {
 pub(super) enum Setup {
     /// A kind of request.
     For(Kind),
+    /// The same with this number of API keys.
+    WithKeys(Kind, u32),
     /// Plain requests and reloads, for which nginx needs its master process.
     Reloads,
     /// Tunnels and gRPC calls to the upstream with this port, in nginx.
@@ -67,6 +90,7 @@ impl Peer {
             Peer::Node => "Node",
             Peer::Etcd => "etcd",
             Peer::Fastwebsockets => "fastwebsockets",
+            Peer::Relay => "relay",
         }
     }
 
@@ -77,6 +101,7 @@ impl Peer {
     pub(super) fn does(self, job: Job) -> bool {
         match self {
             Peer::Nginx => true,
+            Peer::Relay => RELAYED.contains(&job),
             _ if REAL_TRAFFIC.contains(&job) => self == Peer::Haproxy,
             Peer::Envoy => job != Job::Apis,
             _ if job == Job::Overload => false,
@@ -89,6 +114,9 @@ impl Peer {
 
     /// Its program, below the directory that `fetch` was given.
     pub(super) fn program(self, directory: &Path) -> PathBuf {
+        if self == Peer::Relay {
+            return std::env::current_exe().unwrap_or_default();
+        }
         directory.join("bin").join(options::name(&self))
     }
 
@@ -98,7 +126,7 @@ impl Peer {
         anyhow::ensure!(program.is_file(), "bench/peers/fetch has not brought it");
         let flag = match self {
             Peer::Nginx | Peer::Haproxy | Peer::Node => "-v",
-            Peer::Envoy | Peer::Etcd => "--version",
+            Peer::Envoy | Peer::Etcd | Peer::Relay => "--version",
             Peer::Caddy => "version",
             Peer::Fastwebsockets => {
                 let manifest = include_str!("../../peers/fastwebsockets/Cargo.toml");
@@ -122,6 +150,7 @@ impl Peer {
             ),
             Peer::Caddy => (include_str!("../../peers/Caddyfile"), "run --config Caddyfile"),
             Peer::Node => (include_str!("../../peers/http-proxy.js"), "http-proxy.js"),
+            Peer::Relay => (include_str!("../../peers/relay.json"), "floor relay.json"),
             Peer::Etcd | Peer::Fastwebsockets => return None,
         })
     }
@@ -137,7 +166,11 @@ impl Peer {
     ) -> anyhow::Result<Proxy> {
         let (template, arguments) = self.files().context("this peer is no proxy")?;
         let [plain, tls] = gateway::free_addresses()?;
-        let keys: Vec<_> = (0..KEYS).map(keys::value).chain([site.key.value.clone()]).collect();
+        let (setup, count) = match setup {
+            Setup::WithKeys(kind, count) => (Setup::For(kind), count),
+            other => (other, KEYS),
+        };
+        let keys: Vec<_> = (0..count).map(keys::value).chain([site.key.value.clone()]).collect();
         let upstream = if let Setup::Passthrough(port) = setup {
             port
         } else {

@@ -7,11 +7,19 @@ use serde_json::{Value, json};
 use super::arena::CONNECTIONS;
 use super::chart;
 use super::goals::{self, Goal, Target};
-use super::results::{Disturbed, Duel, Figure, Latency, OURS, Overload, Results};
+use super::results::{Disturbed, Duel, Figure, FirstUse, Latency, OURS, Overload, Results};
 use super::slope::{self, Series};
 use crate::values::{Spread, short};
 use crate::{options, output, table};
 
+const VERDICTS: &str = "Each verdict is based on the median. If the target lies within the measured range, \
+    another run may give a different verdict.";
+const DUELS: &str = "In each row, two gateways run at the same time on one core, at full speed. \
+    Do not compare figures from different rows.\n\n\
+    ![CPU time per request](requests.svg)";
+const LATENCY: &str = "Requests are sent at a fixed rate (open loop), and each gateway has a core to itself. \
+    If a peer cannot keep up, it is not tested at higher rates.\n\n\
+    ![Latency](latency.svg)";
 const GROWTH: &str = "The slope is the scaling exponent at the largest sizes: 0 is constant, and 1 is linear. \
     If a cost is expected to grow, its fixed part is subtracted first. \
     A bold slope means that the cost grows faster than necessary.\n\n\
@@ -50,24 +58,25 @@ pub(super) fn page(results: &Results, goals: &[Goal]) -> String {
     };
     section(
         "Goals",
-        "Each verdict is based on the median. If the target lies within the measured range, \
-         another run may give a different verdict.",
+        VERDICTS,
         &["goal", "measured", "target", "verdict"],
         goals.iter().map(goal).collect(),
     );
     section(
         "CPU time per request",
-        "In each row, two gateways run at the same time on one core, at full speed. \
-         Do not compare figures from different rows.\n\n\
-         ![CPU time per request](requests.svg)",
+        DUELS,
         &["job", "peer", "Turnpike µs", "peer µs", "Turnpike / peer", "rounds"],
         results.duels.iter().map(duel).collect(),
     );
     section(
+        "First requests",
+        FIRST_USES,
+        &FIRST_USE_COLUMNS,
+        results.first_uses.iter().map(first_use).collect(),
+    );
+    section(
         "Latency at fixed rates",
-        "Requests are sent at a fixed rate (open loop), and each gateway has a core to itself. \
-         If a peer cannot keep up, it is not tested at higher rates.\n\n\
-         ![Latency](latency.svg)",
+        LATENCY,
         &["of nginx's capacity", "requests/s", "gateway", "keeps up", "p50 ms", "p99 ms", "CPU µs"],
         results.latencies.iter().map(latency).collect(),
     );
@@ -124,6 +133,13 @@ fn goal(goal: &Goal) -> Vec<String> {
 fn duel(Duel { title, peer, costs, .. }: &Duel) -> Vec<String> {
     let (ours, theirs) = (short(costs.turnpike_us.median), short(costs.peer_us.median));
     vec![title.clone(), (*peer).into(), ours, theirs, range(costs.ratio), costs.rounds.to_string()]
+}
+
+const FIRST_USES: &str = "Before the rounds above, each caller sends one request to each node.";
+const FIRST_USE_COLUMNS: [&str; 3] = ["job", "CPU µs of all nodes", "MiB of one node"];
+
+fn first_use(one: &FirstUse) -> Vec<String> {
+    vec![one.title.clone(), short(one.cpu_us), one.resident_mib.to_string()]
 }
 
 fn latency(one: &Latency) -> Vec<String> {

@@ -24,6 +24,7 @@ pub(super) struct Results {
     /// The peers' versions.
     pub(super) peers: BTreeMap<&'static str, String>,
     pub(super) duels: Vec<Duel>,
+    pub(super) first_uses: Vec<FirstUse>,
     pub(super) latencies: Vec<Latency>,
     pub(super) disturbed: Vec<Disturbed>,
     pub(super) overloads: Vec<Overload>,
@@ -55,6 +56,16 @@ pub(super) struct Duel {
     pub(super) peer: &'static str,
     #[serde(flatten)]
     pub(super) costs: Costs,
+}
+
+/// The first request of each caller on each node.
+#[derive(Serialize)]
+pub(super) struct FirstUse {
+    pub(super) title: String,
+    /// CPU time of all nodes per request, in microseconds.
+    pub(super) cpu_us: f64,
+    /// The memory of one node afterwards.
+    pub(super) resident_mib: u64,
 }
 
 /// CPU time per request of two gateways, in microseconds; they are compared within each round.

@@ -7,13 +7,14 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use reqwest::Method;
 use serde_json::json;
 
-use super::{REQUEST, Study};
+use super::{REQUEST, Study, cpu_ms};
 use crate::gateway::admin::{self, Api, Integration};
 use crate::gateway::keys;
 use crate::jobs::{Kind, Site};
 use crate::load::EACH;
 use crate::suite::answers;
 use crate::suite::arena::Side;
+use crate::suite::commands::names;
 use crate::suite::goals;
 use crate::suite::job::Job;
 use crate::suite::peers::Setup;
@@ -55,7 +56,10 @@ pub(super) async fn apis(study: &mut Study<'_>) -> anyhow::Result<()> {
         }
         study.idle(CONSTANT, &pids).await?;
         study.call(("one more API, deployed, CPU ms", CONSTANT), &pids, create).await?;
-        study.call(("scrape of metrics, CPU ms", LINEAR), &pids, scrape).await?;
+        // It registers the failure counters of the new stages.
+        let first = cpu_ms(&pids, scrape(0)).await?;
+        study.record("first scrape after they were added, CPU ms", LINEAR, first);
+        study.call((names::SCRAPE, LINEAR), &pids, scrape).await?;
     }
     Ok(())
 }

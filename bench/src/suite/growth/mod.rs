@@ -89,11 +89,7 @@ impl Study<'_> {
     ) -> anyhow::Result<()> {
         let mut times = Vec::new();
         for number in 0..CALLS {
-            let stopwatch = Stopwatch::start(pids)?;
-            call(number).await?;
-            // Linux adds a thread's latest time when it stops running.
-            tokio::time::sleep(Duration::from_millis(2)).await;
-            times.push(stopwatch.used()?.as_secs_f64() * 1000.0);
+            times.push(cpu_ms(pids, call(number)).await?);
             if times.iter().sum::<f64>() > ENOUGH {
                 break;
             }
@@ -123,4 +119,16 @@ impl Study<'_> {
         try_join_all(clients.iter_mut().map(|client| client.repeat(each))).await?;
         Ok(side)
     }
+}
+
+/// The CPU time that nodes spend on one call, in milliseconds.
+async fn cpu_ms<T>(
+    pids: &[u32],
+    call: impl Future<Output = anyhow::Result<T>>,
+) -> anyhow::Result<f64> {
+    let stopwatch = Stopwatch::start(pids)?;
+    call.await?;
+    // Linux adds a thread's latest time when it stops running.
+    tokio::time::sleep(Duration::from_millis(2)).await;
+    Ok(stopwatch.used()?.as_secs_f64() * 1000.0)
 }
