@@ -1,7 +1,6 @@
 //! Takes a new connection through the steps before HTTP: the PROXY header and TLS.
 
 use std::io;
-use std::net::SocketAddr;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -136,12 +135,8 @@ impl server::Worker for Worker {
         })
     }
 
-    fn serve(&self, opened: Opened) -> LocalBoxFuture<'_, ()> {
-        self.serve_from(opened, None)
-    }
-
-    fn serve_from(&self, opened: Opened, peer: Option<SocketAddr>) -> LocalBoxFuture<'_, ()> {
-        self.listener.serve_from(&self.server, opened, peer)
+    fn serve(&self, (stream, proxied): Opened) -> LocalBoxFuture<'_, ()> {
+        self.listener.serve(&self.server, stream, proxied)
     }
 
     fn stop(&self) {
@@ -184,7 +179,7 @@ impl Worker {
         let holder =
             proxied.map_or_else(|| client.map_or(Holder::TRUSTED, Holder::from), Proxied::holder);
         tokio::select! {
-            stream = Box::pin(handshakes.complete(socket, client, holder)) => stream,
+            stream = handshakes.complete(socket, client, holder) => stream,
             () = self.server.giving_up() => Err(io::ErrorKind::ConnectionAborted.into()),
         }
     }

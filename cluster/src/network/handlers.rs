@@ -38,8 +38,8 @@ pub(crate) struct Handlers {
 }
 
 impl Handlers {
-    pub(crate) fn new(timeouts: Arc<Timeouts>, is_starting: bool) -> Self {
-        Self { timeouts, is_starting: is_starting.into(), ..Self::default() }
+    pub(crate) fn new(timeouts: &Arc<Timeouts>, is_starting: bool) -> Self {
+        Self { timeouts: Arc::clone(timeouts), is_starting: is_starting.into(), ..Self::default() }
     }
 
     pub(crate) fn set<M, F, A>(&self, handler: F)

@@ -266,10 +266,7 @@ fn assemble(
         feed: Arc::clone(&stores.feed),
         processed: watch::channel(0).0,
         promised: Mutex::new(Some(0)),
-        handlers: Arc::new(Handlers::new(
-            Arc::clone(&peers.timeouts),
-            platform.tuning.awaits_handlers,
-        )),
+        handlers: Arc::new(Handlers::new(&peers.timeouts, platform.tuning.awaits_handlers)),
         network: Network::new(peers.with_calls(platform.port.calls(introduction(identity)))),
         peers,
         readers,

@@ -427,6 +427,22 @@ async fn a_query_to_all_members_reports_its_gaps() {
 }
 
 #[tokio::test]
+async fn a_node_that_is_still_registering_handlers_is_not_outdated() {
+    let sandbox = Sandbox::one_node().await;
+    let (node, greet) = (&sandbox.nodes[0], Greet("hi".to_owned()));
+    let mut tuning = turnpike_cluster::Tuning::default();
+    tuning.awaits_handlers = true;
+    let config = sandbox.config(2, Start::Join(vec![node.address().to_string()]));
+    let starting = Cluster::start_with(config, tuning).await.expect("joined");
+    let ask = || node.ask_each(&[2], &greet, Duration::from_secs(30));
+    let replies = ask().await;
+    assert_eq!((replies.silent(), replies.outdated()), (vec![2], vec![]));
+    starting.handlers_registered();
+    assert_eq!(ask().await.outdated(), [2]);
+    starting.stop().await;
+}
+
+#[tokio::test]
 async fn who_does_not_know_the_secret_gets_nothing() {
     let sandbox = Sandbox::one_node().await;
     let address = sandbox.nodes[0].address();

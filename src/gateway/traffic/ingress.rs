@@ -1,6 +1,6 @@
 //! Decides who answers a request: an API, the service for WebSocket connections, or the node.
 
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr};
 use std::rc::Rc;
 
 use bytes::Bytes;
@@ -14,7 +14,7 @@ use crate::message::{Head, Peer, Request, TlsClient, Via};
 use crate::websocket::{self, Management, Upgrader};
 use turnpike_http::client_stream::ClientStream;
 use turnpike_http::server::{
-    Admission, Answer, Application, Client, Opened, Proxied, Received, Server, Service, Shedder,
+    Admission, Answer, Application, Client, Proxied, Received, Server, Service, Shedder,
     bad_request, whole,
 };
 use turnpike_http::{Body, FieldValue, Headers, Known, Reply, RequestUri};
@@ -57,28 +57,18 @@ pub struct Apis {
 
 impl Listener {
     /// Serves a connection until it ends or becomes a WebSocket connection.
+    // Not generic, so that the server's loop is compiled here, in one piece with the phases.
     pub fn serve<'s>(
         self: &Rc<Self>,
         server: &'s Server,
         stream: ClientStream,
         proxied: Option<Box<Proxied>>,
     ) -> LocalBoxFuture<'s, ()> {
-        self.serve_from(server, (stream, proxied), None)
-    }
-
-    /// Like [`serve`](Self::serve), with the peer's address if that is known.
-    // Not generic, so that the server's loop is compiled here, in one piece with the phases.
-    pub fn serve_from<'s>(
-        self: &Rc<Self>,
-        server: &'s Server,
-        (stream, proxied): Opened,
-        peer: Option<SocketAddr>,
-    ) -> LocalBoxFuture<'s, ()> {
         let tls = stream.handshake().map(|(host, certificate)| {
             let client = TlsClient::new(host, certificate).with_negotiated(stream.negotiated());
             Rc::new(if stream.speaks_http2() { client.with_http2() } else { client })
         });
-        server.serve_from((stream, proxied), peer, Connection { listener: Rc::clone(self), tls })
+        server.serve(stream, proxied, Connection { listener: Rc::clone(self), tls })
     }
 }
 

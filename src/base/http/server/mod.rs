@@ -13,14 +13,12 @@ mod timeouts;
 mod tunnel;
 mod workers;
 
-use std::net::SocketAddr;
-
 use futures_util::FutureExt;
 use futures_util::future::LocalBoxFuture;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::client_stream::ClientStream;
-use crate::event_loop::{boxed, outbox};
+use crate::event_loop::outbox;
 use crate::memory;
 use timeouts::FIRST_REQUEST;
 use turnpike_observe::clock::Clock;
@@ -56,17 +54,7 @@ impl Server {
         proxied: Option<Box<Proxied>>,
         service: impl Service + 'static,
     ) -> LocalBoxFuture<'_, ()> {
-        self.serve_from((stream, proxied), None, service)
-    }
-
-    /// Like [`serve`](Self::serve), with the peer's address if that is known.
-    pub fn serve_from(
-        &self,
-        (stream, proxied): Opened,
-        peer: Option<SocketAddr>,
-        service: impl Service + 'static,
-    ) -> LocalBoxFuture<'_, ()> {
-        let client = Client::at(peer.or_else(|| stream.socket().peer_addr().ok()), proxied);
+        let client = Client::of(&stream, proxied);
         // One without an address has gone already, and policies could not be asked about it.
         let charge = client.address.and_then(|_| {
             // Without room, it is closed at once.
@@ -76,7 +64,7 @@ impl Server {
         if stream.speaks_http2() {
             return self.serve_http2((stream, Vec::new()), client, service, charge);
         }
-        boxed(|| async move {
+        Box::pin(async move {
             let Some(upgrade) = self.http1.serve(stream, &client, &service).await else { return };
             let http1::Upgrade { opening, stream, unread } = upgrade;
             if let Some(opening) = opening {

@@ -110,8 +110,9 @@ pub struct Client {
 }
 
 impl Client {
-    pub(super) fn at(address: Option<SocketAddr>, proxied: Option<Box<Proxied>>) -> Self {
-        Self { address, proxied, last_host: RefCell::default() }
+    /// The client behind a stream.
+    pub(super) fn of(stream: &ClientStream, proxied: Option<Box<Proxied>>) -> Self {
+        Self { address: stream.socket().peer_addr().ok(), proxied, last_host: RefCell::default() }
     }
 
     /// Whom the connection is charged to.
