@@ -4,7 +4,7 @@
 //! unevenly, and lets any process of the same user take a share of them.
 
 use std::io;
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::net::{TcpListener, TcpStream};
 use std::rc::Rc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
@@ -14,7 +14,7 @@ use actix::Arbiter;
 use futures_util::future::{LocalBoxFuture, pending};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
-use rustix::net::{SocketFlags, acceptfrom_with};
+use rustix::net::{SocketFlags, accept_with};
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 use tokio::sync::{mpsc, watch};
@@ -53,11 +53,8 @@ const POLL: Duration = Duration::from_millis(10);
 /// A connection on which HTTP can start, and its trusted proxy if it has one.
 pub type Opened = (ClientStream, Option<Box<Proxied>>);
 
-/// A new connection and its peer's address, which would otherwise take another system call.
-type Accepted = (TcpStream, Option<SocketAddr>);
-
 /// A connection for another worker, and the socket if that worker is to accept more.
-type Handover = (Accepted, Weak<TcpListener>);
+type Handover = (TcpStream, Weak<TcpListener>);
 
 /// Sets up the current thread as a worker.
 pub type WorkerSetup =
@@ -74,11 +71,6 @@ pub trait Worker {
 
     /// Serves a connection until it ends or is upgraded.
     fn serve(&self, opened: Opened) -> LocalBoxFuture<'_, ()>;
-
-    /// Like [`serve`](Self::serve), with the peer's address if that is known.
-    fn serve_from(&self, opened: Opened, _peer: Option<SocketAddr>) -> LocalBoxFuture<'_, ()> {
-        self.serve(opened)
-    }
 
     /// Ends each connection as soon as its requests have their responses.
     fn stop(&self);
@@ -257,7 +249,7 @@ impl Thread {
                 accepted
             });
             let connection = match unconstrained(accepting).await {
-                Ok(connection) if self.admits(&connection.0) => connection,
+                Ok(connection) if self.admits(&connection) => connection,
                 Err(error) if Errno::from_io_error(&error) != Some(Errno::CONNABORTED) => {
                     tracing::error!(%error, "failed to accept a connection");
                     sleep(ERROR_PAUSE).await;
@@ -289,7 +281,7 @@ impl Thread {
     /// Serves up to `limit` connections from the socket's queue.
     fn accept_waiting(self: &Rc<Self>, socket: &TcpListener, limit: usize) {
         let waiting = std::iter::from_fn(|| accept(socket).ok()).take(limit);
-        for connection in waiting.filter(|(connection, _)| self.admits(connection)) {
+        for connection in waiting.filter(|connection| self.admits(connection)) {
             self.team.members[self.index].connections.fetch_add(1, Relaxed);
             self.serve(connection);
         }
@@ -305,7 +297,7 @@ impl Thread {
     }
 
     /// Serves a connection that is already counted.
-    fn serve(self: &Rc<Self>, (connection, peer): Accepted) {
+    fn serve(self: &Rc<Self>, connection: TcpStream) {
         Shedder::count_connection();
         let counted = Counted(Rc::clone(self));
         spawn_local(async move {
@@ -313,7 +305,7 @@ impl Thread {
             let worker = &counted.0.worker;
             let Ok(connection) = tokio::net::TcpStream::from_std(connection) else { return };
             if let Ok(opened) = worker.open(connection).await {
-                worker.serve_from(opened, peer).await;
+                worker.serve(opened).await;
             }
         });
     }
@@ -346,14 +338,13 @@ fn ignore_new_clients(_: &TcpListener) -> io::Result<()> {
 }
 
 /// Accepts a connection without blocking.
-fn accept(socket: &TcpListener) -> io::Result<Accepted> {
-    let (connection, peer) = acceptfrom_with(socket, SocketFlags::NONBLOCK | SocketFlags::CLOEXEC)?;
-    Ok((connection.into(), peer.and_then(|peer| peer.try_into().ok())))
+fn accept(socket: &TcpListener) -> io::Result<TcpStream> {
+    Ok(accept_with(socket, SocketFlags::NONBLOCK | SocketFlags::CLOEXEC)?.into())
 }
 
 /// The same where the queue is probably empty. An `accept` that finds no connection costs far more
 /// than this check, because Linux creates a socket first.
-fn accept_another(socket: &TcpListener) -> io::Result<Accepted> {
+fn accept_another(socket: &TcpListener) -> io::Result<TcpStream> {
     let ready = poll(&mut [PollFd::new(socket, PollFlags::IN)], Some(&Timespec::default()));
     if ready == Ok(0) { Err(io::ErrorKind::WouldBlock.into()) } else { accept(socket) }
 }
@@ -390,13 +381,37 @@ mod tests {
         fn stop(&self) {}
     }
 
-    #[test]
-    fn workers_take_connections_in_turn_and_finish_them_before_they_stop() {
+    fn numbered() -> WorkerSetup {
         let started = AtomicUsize::new(0);
-        let setup: WorkerSetup = Arc::new(move || {
+        Arc::new(move || {
             let worker: Box<dyn Worker> = Box::new(Numbered(started.fetch_add(1, Relaxed) as u8));
             Box::pin(async { Ok(worker) })
+        })
+    }
+
+    #[test]
+    fn a_worker_that_is_handed_the_socket_accepts_more_connections() {
+        actix::System::new().block_on(async {
+            let bind = || TcpListener::bind("127.0.0.1:0").unwrap();
+            let workers = Workers::start(&numbered(), bind(), 1, Duration::ZERO).unwrap();
+            // No worker waits for this socket.
+            let socket = Arc::new(bind());
+            let connect = |_| TcpStream::connect(socket.local_addr().unwrap()).unwrap();
+            let clients = Vec::from_iter((0..=HELPED).map(connect));
+            let member = &workers.team.members[workers.team.next_with_room().await];
+            member.queue.send((accept(&socket).unwrap(), Arc::downgrade(&socket))).unwrap();
+            for client in &clients {
+                client.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
+                assert_eq!(client.peek(&mut [0]).unwrap(), 1);
+            }
+            assert_eq!(member.connections.load(Relaxed), clients.len());
+            workers.stop(false).await;
         });
+    }
+
+    #[test]
+    fn workers_take_connections_in_turn_and_finish_them_before_they_stop() {
+        let setup = numbered();
         actix::System::new().block_on(async {
             let socket = TcpListener::bind("127.0.0.1:0").unwrap();
             let address = socket.local_addr().unwrap();
