@@ -81,9 +81,8 @@ impl Printer {
 /// printing, and make a system call for each.
 fn write_json(lines: &[LogEvent]) -> io::Result<()> {
     let mut out = Vec::with_capacity(2 * ATOMIC);
-    let are_alike = |a: &LogEvent, b: &LogEvent| {
-        a.timestamp == b.timestamp && Arc::ptr_eq(&a.destination, &b.destination)
-    };
+    let are_alike =
+        |a: &LogEvent, b: &LogEvent| a.timestamp == b.timestamp && a.destination == b.destination;
     for alike in lines.chunk_by(are_alike) {
         let (second, millis) = (rfc3339(alike[0].timestamp / 1000), alike[0].timestamp % 1000);
         let (second, to) = (second.trim_end_matches('Z'), &alike[0].destination.group);

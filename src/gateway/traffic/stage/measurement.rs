@@ -24,6 +24,8 @@ use turnpike_observe::side_figures::{MAX_COUNTED, OpenRequests, SideFigures, Sid
 const MAX_OPEN: Duration = Duration::from_secs(16 * 60);
 /// Number of requests that a thread gathers before it adds them to their route's figures.
 const GATHERED: usize = 32;
+/// Time after which it adds fewer. A route's periods depend on the order of all threads' requests.
+const GATHERING: Duration = Duration::from_millis(2);
 
 /// The figures of a measurement on this node.
 #[derive(Clone, Debug)]
@@ -49,8 +51,8 @@ pub struct Measured {
 pub struct RouteRecorder {
     /// The measurements, without the gathered requests.
     pub figures: Mutex<RouteFigures>,
-    /// Requests with their sides and times, so that busy threads rarely take the lock above.
-    gathered: Striped<Mutex<Vec<(Side, Served, Duration)>>>,
+    /// With these, busy threads rarely take the lock above.
+    gathered: Striped<Mutex<Gathered>>,
     /// The number of callers' requests in progress.
     pub(crate) open: Striped<AtomicI64>,
     /// The number of mirrored requests in progress.
@@ -60,10 +62,18 @@ pub struct RouteRecorder {
     sample: Mutex<CacheSample>,
 }
 
+/// One thread's latest requests to a route.
+#[derive(Default)]
+struct Gathered {
+    requests: Vec<(Side, Served, Duration)>,
+    /// The time from which a request is added at once.
+    until: Duration,
+}
+
 impl RouteRecorder {
-    fn add(&self, gathered: &mut Vec<(Side, Served, Duration)>) {
+    fn add(&self, gathered: &mut Gathered) {
         let mut figures = self.figures.lock();
-        for (side, served, time) in gathered.drain(..) {
+        for (side, served, time) in gathered.requests.drain(..) {
             figures.record(side == Side::Canary, served, time);
         }
     }
@@ -276,8 +286,9 @@ impl CompiledTrial {
     pub(crate) fn record_route(&self, route: &RouteRecorder, side: Side, served: Served) {
         let now = self.measurement.began.elapsed();
         let mut gathered = route.gathered.part().lock();
-        gathered.push((side, served, now));
-        if gathered.len() >= GATHERED {
+        gathered.requests.push((side, served, now));
+        if gathered.requests.len() >= GATHERED || now >= gathered.until {
+            gathered.until = now + GATHERING;
             route.add(&mut gathered);
         }
     }

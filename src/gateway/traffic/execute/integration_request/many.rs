@@ -3,47 +3,49 @@
 use std::ops::Range;
 
 use serde::{Serialize, Serializer};
+use smallvec::{SmallVec, smallvec};
 
-/// Room for names and values at first, in bytes and in pairs.
+/// Room for names and values at first, in bytes and in names.
 const USUAL: (usize, usize) = (1024, 16);
 
-/// The positions of a name and of a value.
-type Pair = [Range<usize>; 2];
+/// The positions of a name and of its values.
+type Entry = (Range<usize>, SmallVec<[Range<usize>; 1]>);
 
 /// Names with all their values, in order of their first appearance.
 #[derive(Default)]
 pub(crate) struct Many {
     /// All names and values, so that none needs its own allocation.
     text: String,
-    /// The pairs of one name are adjacent, and share the name's position.
-    pairs: Vec<Pair>,
+    entries: Vec<Entry>,
 }
 
 impl Many {
     /// Adds a value to a name.
     pub(crate) fn add(&mut self, name: &str, value: &str) {
-        if self.pairs.is_empty() {
+        if self.entries.is_empty() {
             self.text.reserve(USUAL.0);
-            self.pairs.reserve(USUAL.1);
+            self.entries.reserve(USUAL.1);
         }
-        let (index, name) = match self.pairs.iter().rposition(|[known, _]| self.at(known) == name) {
-            Some(last) => (last + 1, self.pairs[last][0].clone()),
-            None => (self.pairs.len(), self.push(name)),
-        };
         let value = self.push(value);
-        self.pairs.insert(index, [name, value]);
+        let is_same =
+            |(known, _): &&mut Entry| self.text.as_bytes()[known.clone()] == *name.as_bytes();
+        if let Some((_, values)) = self.entries.iter_mut().find(is_same) {
+            return values.push(value);
+        }
+        let name = self.push(name);
+        self.entries.push((name, smallvec![value]));
     }
 
     /// Sorts by name without regard to case, as AWS does.
     pub(super) fn sort(&mut self) {
         let lowercase =
-            |[name, _]: &Pair| self.text[name.clone()].bytes().map(|it| it.to_ascii_lowercase());
-        self.pairs.sort_by(|one, other| lowercase(one).cmp(lowercase(other)));
+            |(name, _): &Entry| self.text[name.clone()].bytes().map(|it| it.to_ascii_lowercase());
+        self.entries.sort_by(|one, other| lowercase(one).cmp(lowercase(other)));
     }
 
     /// `None` if it is empty: AWS writes empty maps as `null`.
     pub(crate) fn some(&self) -> Option<&Self> {
-        (!self.pairs.is_empty()).then_some(self)
+        (!self.entries.is_empty()).then_some(self)
     }
 
     fn push(&mut self, text: &str) -> Range<usize> {
@@ -55,24 +57,22 @@ impl Many {
         &self.text[position.clone()]
     }
 
-    fn by_name(&self) -> impl Iterator<Item = (&str, &[Pair])> {
-        self.pairs
-            .chunk_by(|one, next| one[0] == next[0])
-            .map(|pairs| (self.at(&pairs[0][0]), pairs))
+    fn by_name(&self) -> impl Iterator<Item = (&str, &[Range<usize>])> {
+        self.entries.iter().map(|(name, values)| (self.at(name), &**values))
     }
 }
 
 impl Serialize for Many {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_map(self.by_name().map(|(name, pairs)| (name, Values(self, pairs))))
+        serializer.collect_map(self.by_name().map(|(name, values)| (name, Values(self, values))))
     }
 }
 
-struct Values<'a>(&'a Many, &'a [Pair]);
+struct Values<'a>(&'a Many, &'a [Range<usize>]);
 
 impl Serialize for Values<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_seq(self.1.iter().map(|[_, value]| self.0.at(value)))
+        serializer.collect_seq(self.1.iter().map(|value| self.0.at(value)))
     }
 }
 
@@ -81,8 +81,8 @@ pub(crate) struct Last<'a>(pub(crate) &'a Many);
 
 impl Serialize for Last<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let last = |pairs: &[Pair]| pairs.last().map(|[_, value]| self.0.at(value));
-        serializer.collect_map(self.0.by_name().map(|(name, pairs)| (name, last(pairs))))
+        let last = |values: &[Range<usize>]| values.last().map(|value| self.0.at(value));
+        serializer.collect_map(self.0.by_name().map(|(name, values)| (name, last(values))))
     }
 }
 

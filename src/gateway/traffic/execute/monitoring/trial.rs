@@ -295,6 +295,8 @@ pub(crate) fn served(outcome: &Outcome, status: StatusCode) -> Served {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
     use tokio::time::Instant;
 
     use super::*;
