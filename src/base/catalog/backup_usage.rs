@@ -16,6 +16,8 @@ use turnpike_model::rest::usage::{Window, date};
 const BATCH: usize = 500;
 /// Maximum delay of a backup. The leases of the remaining keys count as used.
 const TIMEOUT: Duration = Duration::from_secs(10);
+/// Further time for each key with a lease, and for all of them. The CLI waits for a minute.
+const TIME_FOR_KEYS: (Duration, Duration) = (Duration::from_micros(400), Duration::from_secs(30));
 
 /// Encoded documents with their keys.
 type Values = Vec<(String, Vec<u8>)>;
@@ -26,8 +28,8 @@ impl Catalog {
     pub fn usage_without_leases(&self, now: i64) -> LocalBoxFuture<'_, Values> {
         Box::pin(async move {
             let mut values = Values::new();
-            let result = tokio::time::timeout(TIMEOUT, self.deduct_leases(now, &mut values)).await;
-            if !matches!(result, Ok(Ok(()))) {
+            let result = self.deduct_in_time(now, &mut values).await;
+            if !matches!(result, Ok(true)) {
                 tracing::warn!(
                     ?result,
                     "failed to measure all usage; a backup counts leases as used"
@@ -37,9 +39,23 @@ impl Catalog {
         })
     }
 
-    async fn deduct_leases(&self, now: i64, values: &mut Values) -> Result<(), Error> {
+    /// Returns whether all keys were measured.
+    async fn deduct_in_time(&self, now: i64, values: &mut Values) -> Result<bool, Error> {
         let today = date(self.quota_time(now)?);
-        for (id, leased) in self.leased_keys(today).await {
+        let plans = self.leased_keys(today).await;
+        let keys = plans.values().map(|keys| keys.len() as u32).sum::<u32>();
+        let within = TIMEOUT + (TIME_FOR_KEYS.0 * keys).min(TIME_FOR_KEYS.1);
+        let done = tokio::time::timeout(within, self.deduct_leases(plans, today, values)).await;
+        Ok(done.ok().transpose()?.is_some())
+    }
+
+    async fn deduct_leases(
+        &self,
+        plans: BTreeMap<UsagePlanId, Vec<ApiKeyId>>,
+        today: Date,
+        values: &mut Values,
+    ) -> Result<(), Error> {
+        for (id, leased) in plans {
             let Some(plan) = self.read(|all| all.get(&keys::usage_plan(&id)))? else { continue };
             for batch in leased.chunks(BATCH) {
                 let days = Window { first: today, last: today };

@@ -61,7 +61,7 @@ pub(super) struct PlanActor {
 pub(super) struct Wake;
 
 /// Gives back the tokens of a key that can be spared, because another node has none. Returns
-/// whether there were any.
+/// whether any are on their way.
 #[derive(Message)]
 #[rtype(result = "bool")]
 pub(super) struct Recall(pub(super) ApiKeyId);
@@ -128,8 +128,7 @@ impl PlanActor {
         wanting.into_iter().for_each(|quota| self.leases.want(quota));
         self.leases.add_pending(self.inbox.take_returned());
         if self.inbox.take_changed() {
-            let changes = self.leases.take_pending();
-            self.record(changes, context);
+            self.record_pending(context);
         }
         if self.inbox.is_deleted() {
             // The plan's usage was deleted with it: there is nothing to record.
@@ -168,6 +167,7 @@ impl PlanActor {
         }
         self.rounds += 1;
         let today = store.calendar.open_day();
+        self.leases.set_nodes(store.nodes());
         let requests = self.leases.requests(today);
         let (plan, allowance) = (self.plan.clone(), store.cluster.allowance());
         let renewal = async move { round::renew(&*store, &plan, requests, today).await };
@@ -217,9 +217,22 @@ impl PlanActor {
     /// Records changes, or first the batch that is unfinished.
     fn record(&mut self, changes: Vec<UsageChange>, context: &mut Context<Self>) {
         let Some(recording) = self.recording(changes) else { return };
-        context.spawn(recording.into_actor(self).map(|unfinished, actor, _| {
-            actor.leases.end_batch(unfinished);
-        }));
+        context.spawn(
+            recording
+                .into_actor(self)
+                .map(|unfinished, actor, context| actor.end_batch(unfinished, context)),
+        );
+    }
+
+    fn end_batch(&mut self, unfinished: Option<Batch>, context: &mut Context<Self>) {
+        if self.leases.end_batch(unfinished) {
+            self.record_pending(context);
+        }
+    }
+
+    fn record_pending(&mut self, context: &mut Context<Self>) {
+        let changes = self.leases.take_pending();
+        self.record(changes, context);
     }
 
     /// The future that records changes, or first the batch that is unfinished. Returns the batch if
@@ -255,18 +268,13 @@ impl Handler<Wake> for PlanActor {
 }
 
 impl Handler<Recall> for PlanActor {
-    type Result = ResponseActFuture<Self, bool>;
+    type Result = bool;
 
-    fn handle(&mut self, Recall(key): Recall, context: &mut Self::Context) -> Self::Result {
+    fn handle(&mut self, Recall(key): Recall, context: &mut Self::Context) -> bool {
         self.read_inbox(context);
-        match self.leases.spare(&key).and_then(|change| self.recording(vec![change])) {
-            Some(recording) => Box::pin(
-                recording
-                    .into_actor(self)
-                    .map(|unfinished, actor, _| actor.leases.end_batch(unfinished)),
-            ),
-            None => Box::pin(ready(false).into_actor(self)),
-        }
+        let is_returning = self.leases.spare(&key);
+        self.record_pending(context);
+        is_returning
     }
 }
 
@@ -279,8 +287,8 @@ impl Handler<Withdraw> for PlanActor {
         let changes = self.leases.take_pending();
         match self.recording(changes) {
             Some(recording) => {
-                Box::pin(recording.into_actor(self).map(move |unfinished, actor, _| {
-                    actor.leases.end_batch(unfinished);
+                Box::pin(recording.into_actor(self).map(move |unfinished, actor, context| {
+                    actor.end_batch(unfinished, context);
                     actor.leases.is_free_of(&key)
                 }))
             }

@@ -39,15 +39,18 @@ pub(super) struct Terms {
     stretch: f64,
     /// The time that a reserve should last, and for which an idle key keeps it, in seconds.
     horizon: Option<u32>,
+    /// The largest reserve, in tokens.
+    max_reserve: f64,
 }
 
 impl Terms {
     /// `allowance` is the cluster's allowance for slow links and disks.
-    pub(super) fn new(active_keys: usize, allowance: Duration) -> Self {
+    pub(super) fn new(active_keys: usize, max_reserve: u64, allowance: Duration) -> Self {
         let horizon = (active_keys / KEYS_PER_SECOND).min(MAX_HORIZON as usize) as u32;
         Self {
             stretch: 1.0 + 2.0 * allowance.as_secs_f64(),
             horizon: (active_keys > FEW_KEYS).then_some(horizon),
+            max_reserve: RESERVE.1.min(max_reserve as f64),
         }
     }
 
@@ -90,8 +93,11 @@ impl Demand {
     pub(super) fn kept(&self, spent: u64, terms: Terms) -> u64 {
         let per_second = self.per_second.filter(|_| spent > 0).unwrap_or_default();
         // A reserve is not reduced step by step, because each step would be a write.
-        let reserve =
-            if terms.horizon.is_some_and(|horizon| self.idle < horizon) { RESERVE.1 } else { 0.0 };
+        let reserve = if terms.horizon.is_some_and(|horizon| self.idle < horizon) {
+            terms.max_reserve
+        } else {
+            0.0
+        };
         (per_second * terms.stretch * KEPT_SECONDS).max(reserve).ceil() as u64
     }
 
@@ -101,7 +107,8 @@ impl Demand {
         if !terms.has_reserves() {
             return current;
         }
-        let reserve = (RESERVE_FACTOR * (self.recent + spent as f64)).clamp(RESERVE.0, RESERVE.1);
+        let reserve =
+            (RESERVE_FACTOR * (self.recent + spent as f64)).max(RESERVE.0).min(terms.max_reserve);
         // Busy keys lease twice as much, so that their renewals can wait for a review too.
         Some((2.0 * current.unwrap_or_default()).max(reserve / LEASE_SECONDS))
     }
@@ -137,7 +144,8 @@ mod tests {
             (100_000, (1, 1), 299, (16, 500)),
             (100_000, (1, 1), 300, (16, 0)),
         ] {
-            let (terms, mut demand) = (Terms::new(keys, Duration::ZERO), Demand::default());
+            let (terms, mut demand) =
+                (Terms::new(keys, u64::MAX, Duration::ZERO), Demand::default());
             (0..busy).for_each(|_| demand.review(rate, true, terms));
             (0..idle).for_each(|_| demand.review(0, false, terms));
             let leased = (demand.to_lease(0, terms).unwrap() * LEASE_SECONDS).round() as u64;

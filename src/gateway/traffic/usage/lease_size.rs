@@ -9,7 +9,7 @@ pub(super) const LEASE_SECONDS: f64 = 2.0;
 const FIRST_LEASE: u64 = 64;
 /// Divisor of a quota that gives the maximum of tokens lost by crashes: a hundredth, for as many
 /// nodes as a minority has.
-const MAX_LOSS_DIVISOR: u64 = 100;
+pub(super) const MAX_LOSS_DIVISOR: u64 = 100;
 
 /// Thresholds of a quota's use that are logged and counted when a key reaches them, in percent.
 const THRESHOLDS: [u64; 2] = [80, 100];

@@ -12,6 +12,7 @@ use tokio::time::Instant;
 
 use super::day::Day;
 use super::demand::{Demand, REVIEW_INTERVAL, Terms};
+use super::lease_size::MAX_LOSS_DIVISOR;
 use super::ledger::MAX_BATCH;
 use super::local_quota::LocalQuota;
 use super::renewal::LeaseRequest;
@@ -57,6 +58,10 @@ pub(super) struct Leases {
     is_closing: bool,
     /// The cluster's allowance for slow links and disks.
     allowance: Duration,
+    /// The plan's quota, as of the last key that wanted tokens.
+    limit: u64,
+    /// Number of members of the cluster.
+    nodes: u64,
 }
 
 /// A key, and what the last review found.
@@ -93,12 +98,19 @@ impl Leases {
         self.allowance = allowance;
     }
 
+    pub(super) fn set_nodes(&mut self, nodes: u64) {
+        self.nodes = nodes;
+    }
+
     fn terms(&self) -> Terms {
-        Terms::new(self.active, self.allowance)
+        // Even a crash of all nodes then loses no more than the usual bound.
+        let max_reserve = self.limit / (MAX_LOSS_DIVISOR * self.nodes.max(1));
+        Terms::new(self.active, max_reserve, self.allowance)
     }
 
     /// Notes that a key wants tokens.
     pub(super) fn want(&mut self, quota: Arc<LocalQuota>) {
+        self.limit = quota.limits.load().plan.quota.map_or(0, |it| it.limit);
         let urgency =
             self.keys.get(&quota.key).map_or(Urgency::Soon, |it| it.urgency(self.terms()));
         self.urgency = self.urgency.max(urgency);
@@ -220,11 +232,18 @@ impl Leases {
     }
 
     /// Gives back the tokens of a key that another node can have: half, or all if they idle.
-    pub(super) fn spare(&mut self, key: &ApiKeyId) -> Option<UsageChange> {
-        self.keys.get_mut(key)?.is_recalled = true;
-        let TrackedKey { quota, spent, .. } = self.keys.get(key).filter(|_| self.can_record())?;
-        let is_idle = quota.tokens.spent() == *spent;
-        give_back(quota, if is_idle { 0 } else { quota.tokens.unspent().1 / 2 })
+    /// They become pending. Returns whether any tokens are on their way back.
+    pub(super) fn spare(&mut self, key: &ApiKeyId) -> bool {
+        let Some(tracked) = self.keys.get_mut(key) else { return false };
+        tracked.is_recalled = true;
+        if self.unfinished.is_some() {
+            return false;
+        }
+        let quota = &tracked.quota;
+        let keep = if tracked.spent_lately() == 0 { 0 } else { quota.tokens.unspent().1 / 2 };
+        self.pending.extend(give_back(quota, keep));
+        self.pending.extend(give_back_stale(quota));
+        !quota.returning.is_empty()
     }
 
     /// The batch to record now: the unfinished one if there is one, else these changes under a new
@@ -278,7 +297,10 @@ impl Leases {
     pub(super) fn idle_keys(&self) -> Vec<ApiKeyId> {
         let is_idle = |tracked: &&TrackedKey| {
             let idle = tracked.demand.idle;
-            idle > IDLE_REVIEWS && idle.is_multiple_of(THOROUGH_EVERY) && tracked.quota.is_empty()
+            idle > IDLE_REVIEWS
+                && idle.is_multiple_of(THOROUGH_EVERY)
+                && tracked.quota.is_empty()
+                && tracked.quota.returning.is_empty()
         };
         self.keys.values().filter(is_idle).map(|tracked| tracked.quota.key.clone()).collect()
     }
@@ -353,6 +375,7 @@ fn give_back_stale(quota: &Arc<LocalQuota>) -> Vec<UsageChange> {
 }
 
 fn returned(quota: &Unsettled, day: Day, tokens: u64) -> UsageChange {
+    quota.returning.add(day, tokens);
     let tokens = i64::try_from(tokens).unwrap_or(i64::MAX);
     UsageChange { quota: quota.clone(), day, requests: -tokens }
 }

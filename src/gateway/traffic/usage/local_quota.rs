@@ -12,6 +12,7 @@ use super::balance::Balance;
 use super::day::{Day, DayCount};
 use super::leased_tokens::LeasedTokens;
 use super::limits::Limits;
+use super::returning::Returning;
 use super::settlement::Settlement;
 use turnpike_catalog::QuotaBalance;
 use turnpike_model::id::ApiKeyId;
@@ -21,6 +22,7 @@ pub(super) struct LocalQuota {
     pub(super) key: ApiKeyId,
     pub(super) limits: ArcSwap<Limits>,
     pub(super) tokens: LeasedTokens,
+    pub(super) returning: Returning,
     pub(super) balance: Balance,
     pub(super) unrecorded: UnrecordedRequests,
     pub(super) settlement: Settlement,
@@ -56,6 +58,7 @@ impl LocalQuota {
             key,
             limits: ArcSwap::new(limits),
             tokens: LeasedTokens::default(),
+            returning: Returning::default(),
             balance: Balance::default(),
             unrecorded: UnrecordedRequests::default(),
             settlement: Settlement::default(),

@@ -1,8 +1,9 @@
 //! The usage plans and API keys that are in use on one node, kept in step with the catalog.
 
 use std::collections::HashMap;
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use actix::{Actor, Addr, ArbiterHandle};
@@ -23,7 +24,7 @@ use super::leases::{MAX_RESERVES, revoke_tokens};
 use super::limits::Limits;
 use super::local_quota::LocalQuota;
 use super::usage_changes::CLOSE_TIMEOUT;
-use super::{open_day, peers};
+use super::{leftovers, open_day, peers};
 use turnpike_catalog::{Catalog, ChangeListener, QuotaBalance, keys};
 use turnpike_model::id::{ApiId, ApiKeyId, StageName, UsagePlanId};
 use turnpike_model::rest::{HolderValue, UsagePlan};
@@ -38,6 +39,9 @@ const REFRESH_INTERVAL: Duration = Duration::from_millis(250);
 const CLOCK_INTERVAL: Duration = Duration::from_secs(10);
 /// Time that a withdrawal or a usage report waits for a key's commits.
 const COMMIT_TIMEOUT: Duration = Duration::from_millis(500);
+/// Time after which a recall is answered although its tokens are still on their way. The node that
+/// asks waits longer, and then asks again.
+const RECALL_TIMEOUT: Duration = Duration::from_millis(250);
 /// Time that a node that stops has for each key, in addition to [`CLOSE_TIMEOUT`].
 const CLOSE_PER_KEY: Duration = Duration::from_micros(150);
 /// Interval between checks of a key's commits.
@@ -70,6 +74,8 @@ struct Shared {
     /// The account key of each linked key that was granted access since its last change.
     links: Mutex<HashMap<ApiKeyId, ApiKeyId>>,
     uses: Arc<KeyUses>,
+    /// The file for [`leftovers`].
+    file: OnceLock<PathBuf>,
 }
 
 /// A plan that is in use.
@@ -97,11 +103,21 @@ impl PlanRegistry {
         let (plans, links) = (Mutex::default(), Mutex::default());
         let uses = Arc::default();
         actix_web::rt::spawn(last_use::record(Arc::downgrade(&uses), store.catalog.clone()));
-        let shared = Arc::new(Shared { store, threads, changes, plans, links, uses });
+        let shared =
+            Arc::new(Shared { store, threads, changes, plans, links, uses, file: OnceLock::new() });
         let registry = Self { shared };
         registry.answer_others();
         actix_web::rt::spawn(refresh(Arc::downgrade(&registry.shared)));
         registry
+    }
+
+    /// Sets the file in which [`close`](Self::close) saves the tokens that it could not return, and
+    /// returns the tokens that the file has now.
+    #[must_use]
+    pub fn with_file(self, file: PathBuf) -> Self {
+        let file = self.shared.file.get_or_init(|| file).clone();
+        actix_web::rt::spawn(leftovers::return_saved(Arc::downgrade(&self.shared.store), file));
+        self
     }
 
     /// The catalog and the cluster.
@@ -223,10 +239,15 @@ impl PlanRegistry {
 
     /// Gives back the tokens of a key that can be spared. Returns whether there were any.
     async fn give_back(&self, plan: &UsagePlanId, key: ApiKeyId) -> bool {
-        match self.shared.actor(plan) {
-            Some(actor) => actor.send(Recall(key)).await.unwrap_or(false),
-            None => false,
+        let quota = |plan: &ActivePlan| Some(Arc::clone(&plan.keys.get(&key)?.quota));
+        let quota = self.shared.plans.lock().get(plan).and_then(quota);
+        let Some((actor, quota)) = self.shared.actor(plan).zip(quota) else { return false };
+        let deadline = Instant::now() + RECALL_TIMEOUT + self.shared.store.cluster.allowance();
+        let is_returning = actor.send(Recall(key)).await.unwrap_or(false);
+        while is_returning && !quota.returning.is_empty() && Instant::now() < deadline {
+            tokio::time::sleep(COMMIT_POLL).await;
         }
+        is_returning
     }
 
     /// Gives back all tokens of a key. Returns whether that succeeded in time.
@@ -265,6 +286,7 @@ impl PlanRegistry {
         if tokio::time::timeout(within, closing).await.is_err() {
             tracing::warn!("failed to return all unused quota tokens within {within:?}");
         }
+        self.shared.save_leftovers();
     }
 }
 
@@ -296,6 +318,24 @@ impl Shared {
         let thread = &self.threads[count % self.threads.len()];
         let actor = PlanActor::start_in_arbiter(thread, |_| actor);
         ActivePlan { handle: PlanHandle { actor, inbox }, keys: HashMap::new() }
+    }
+
+    fn save_leftovers(&self) {
+        let mut all = Vec::new();
+        for (id, plan) in &*self.plans.lock() {
+            all.extend(
+                plan.keys.values().flat_map(|it| leftovers::take(&*self.store, id, &it.quota)),
+            );
+        }
+        let Some(file) = self.file.get().filter(|_| !all.is_empty()) else { return };
+        match leftovers::save(file, &all) {
+            Ok(()) => {
+                tracing::info!(keys = all.len(), "the next start will return unused quota tokens")
+            }
+            Err(error) => {
+                tracing::warn!(%error, ?file, "failed to save unused quota tokens; they count as requests")
+            }
+        }
     }
 
     fn actor(&self, plan: &UsagePlanId) -> Option<Addr<PlanActor>> {

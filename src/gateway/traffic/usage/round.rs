@@ -51,12 +51,16 @@ async fn request<S: LeaseStore>(
     day: Day,
     is_final: bool,
 ) -> (Vec<LeaseRequest>, bool) {
+    // A key whose own tokens are on their way back is not used up, and asks again.
+    let returning =
+        Vec::from_iter(requests.iter().map(|it| it.quota.returning.days().contains(&day)));
     let renewed = ledger.renew(&requests, day).await;
     let is_available = renewed.is_ok();
     let renewed = renewed.unwrap_or_default();
     let mut unfilled = Vec::new();
     for (index, request) in requests.into_iter().enumerate() {
         match renewed.get(index) {
+            Some(Renewed::Exhausted) if returning[index] => request.quota.notify_waiters(),
             Some(Renewed::Exhausted) if is_final => request.quota.exhaust(day),
             Some(Renewed::Exhausted) => unfilled.push(request),
             Some(Renewed::Filled) | None => request.quota.notify_waiters(),

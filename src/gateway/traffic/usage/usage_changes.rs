@@ -89,7 +89,10 @@ impl<S: LeaseStore> Ledger<'_, S> {
                 let results =
                     join_all(changes.chunks(size).map(|part| self.write(part, batch.number))).await;
                 for (part, result) in changes.chunks(size).zip(results) {
-                    let Err(error) = result else { continue };
+                    let Err(error) = result else {
+                        part.iter().for_each(|it| it.quota.returning.confirm(&it.returned));
+                        continue;
+                    };
                     left.extend_from_slice(part);
                     if is_available && !matches!(error, Error::Conflict { .. } | Error::Unknown(_))
                     {
@@ -139,6 +142,7 @@ impl<S: LeaseStore> Ledger<'_, S> {
                     continue;
                 }
                 is_empty = false;
+                quota.returning.attempt(returned, number);
                 quota.balance.give_back(*month, returned, number, applied);
                 match quota.tokens.unspent().1 {
                     0 => usage.held.remove(&node),

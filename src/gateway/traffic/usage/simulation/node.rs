@@ -18,6 +18,7 @@ use crate::usage::lease_store::LeaseStore;
 use crate::usage::leased_tokens::Taken;
 use crate::usage::leases::{Leases, revoke_tokens};
 use crate::usage::ledger::Ledger;
+use crate::usage::leftovers;
 use crate::usage::local_quota::LocalQuota;
 use crate::usage::open_day;
 use crate::usage::round;
@@ -76,6 +77,7 @@ impl Node {
             .map(|key| Arc::new(LocalQuota::new(key.clone(), Arc::clone(&world.limits))))
             .collect();
         let mut leases = Leases::default();
+        leases.set_nodes(world.size);
         quotas.iter().for_each(|quota| leases.add(Arc::clone(quota)));
         // With these idle keys, every other node keeps reserves.
         for idle in 0..FEW_KEYS * (id % 2) as usize {
@@ -103,6 +105,7 @@ impl Node {
         node.run(world, review(store()));
         node.run(world, replicate(store()));
         node.run(world, compare(store()));
+        node.run(world, return_leftovers(store()));
         node
     }
 
@@ -178,6 +181,15 @@ async fn renew(store: NodeStore) {
     }
 }
 
+/// Returns the leftovers of all earlier processes, even if they were returned before.
+async fn return_leftovers(store: NodeStore) {
+    let mut all = store.world.leftovers.borrow().get(&store.node.id).cloned().unwrap_or_default();
+    all.sort_unstable();
+    while !all.is_empty() && leftovers::record(&store, &all).await.is_err() {
+        sleep(RENEWAL_INTERVAL).await;
+    }
+}
+
 /// Gives back idle tokens, as the plan's actor does.
 async fn review(store: NodeStore) {
     loop {
@@ -222,11 +234,10 @@ impl NodeStore {
 
     /// Gives back the tokens of a key that can be spared. Returns whether there were any.
     async fn give_back(&self, key: &ApiKeyId) -> bool {
-        let spare = self.node.leases.borrow_mut().spare(key);
-        match spare {
-            Some(change) => self.record(vec![change]).await,
-            None => false,
-        }
+        let is_returning = self.node.leases.borrow_mut().spare(key);
+        let changes = self.node.leases.borrow_mut().take_pending();
+        self.record(changes).await;
+        is_returning
     }
 
     /// Shuts the node down: all tokens are given back.
@@ -237,6 +248,13 @@ impl NodeStore {
         self.node.crash();
         let batches = self.node.leases.borrow_mut().last_batches(|| self.unique_number());
         Ledger { store: self, plan: &self.world.plan }.record_last(batches).await;
+        let take = |quota| leftovers::take(self, &self.world.plan, quota);
+        self.world
+            .leftovers
+            .borrow_mut()
+            .entry(self.node.id)
+            .or_default()
+            .extend(self.node.quotas.iter().flat_map(take));
     }
 
     async fn write(&self, batch: &mut Batch) -> bool {

@@ -17,6 +17,7 @@ use tokio::task::{JoinHandle, spawn_local};
 use tokio::time::Instant;
 
 use super::node::{Node, NodeStore};
+use crate::usage::leftovers::Leftover;
 use crate::usage::limits::{Limits, trial_plan};
 use turnpike_catalog::{Edit, Proposal, TestCatalog, keys};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
@@ -123,6 +124,8 @@ pub(super) struct World {
     pub(super) limits: Arc<Limits>,
     /// All proposals in their order, including those that conflicted.
     pub(super) log: RefCell<Vec<Proposal>>,
+    /// The file of each node.
+    pub(super) leftovers: RefCell<BTreeMap<u64, Vec<Leftover>>>,
     catalog: RefCell<TestCatalog>,
     nodes: RefCell<Vec<Option<Rc<Node>>>>,
     /// Nodes that are shutting down.
@@ -164,6 +167,7 @@ impl World {
             keys,
             limits: Arc::new(Limits::new(plan.clone())),
             log: RefCell::default(),
+            leftovers: RefCell::default(),
             catalog: RefCell::default(),
             nodes: RefCell::default(),
             ending: RefCell::default(),
