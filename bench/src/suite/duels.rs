@@ -131,6 +131,9 @@ impl Workload<'_> {
         let gateways = Vec::from_iter(proxies.iter().map(|it| (it.process.pid(), it.listeners)));
         let side = self.side(call, &gateways)?;
         arena.prepare(peer, &side).await?;
+        if peer != Peer::Relay {
+            self.introduce(&side).await?;
+        }
         self.duel(&ours.side, &side, goals::rounds(arena, self.job.base(), peer)).await
     }
 

@@ -193,6 +193,7 @@ impl Peer {
             ("@KEYED@", &[site.api.path_of("keyed")]),
             ("@LARGE@", &[site.api.path_of("large")]),
             ("@KEY@", &keys),
+            ("@BUCKET@", &[if count > KEYS { "512" } else { "256" }.to_owned()]),
             ("@PATH@", paths),
         ];
         let directory = tempfile::tempdir().context("cannot make a temporary directory")?;

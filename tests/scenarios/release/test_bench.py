@@ -162,3 +162,13 @@ def test_the_suite_judges_what_it_has_measured_and_names_what_it_has_skipped(
     assert goal["measured"] == report["duels"][0]["added_us"]
     (page,) = tmp_path.glob("*/results.md")
     assert "Skipped: nginx" in page.read_text() and report["machine"] in page.read_text()
+
+
+@pytest.mark.alone
+def test_the_suite_compares_many_callers_and_nodes_with_the_floor(tmp_path):
+    jobs = ["--jobs", "many-keyed", "--callers", "60", "--rounds", "1", "--seconds", "1"]
+    peers = ["--peers", "relay", "--peers-in", tmp_path]
+    report = measure("suite", *jobs, *peers, "--results", tmp_path)
+    found = [(it["peer"], it["title"].endswith("3 nodes")) for it in report["duels"]]
+    assert found == [("relay", True), ("relay", False), ("relay", True)]
+    assert [it["cpu_us"] > 0 for it in report["first_uses"]] == [True] * 3
