@@ -70,7 +70,7 @@ impl DataPlane {
         let ((directory, portals), stages) = (directories(config, catalog), compilers(config));
         let tls = Upstream::of_this_machine()?;
         let telemetry = Telemetry::start(config, cluster, catalog, clock, &tls, recorder);
-        let plans = plans(config, catalog, clock, &stages);
+        let plans = plans(config, catalog, clock, &stages).await;
         let connections = Registry::default();
         let detector = FailureDetector::start(catalog.clone(), cluster.clone());
         let (disconnects, orphans) =
@@ -171,7 +171,12 @@ fn directories(config: &Config, catalog: &Catalog) -> (Directory, turnpike_porta
 }
 
 /// The usage plans, whose actors run on these threads.
-fn plans(config: &Config, catalog: &Catalog, clock: &Clock, threads: &[Arbiter]) -> PlanRegistry {
+async fn plans(
+    config: &Config,
+    catalog: &Catalog,
+    clock: &Clock,
+    threads: &[Arbiter],
+) -> PlanRegistry {
     PlanRegistry::start(UsageSettings {
         catalog: catalog.clone(),
         cluster: catalog.cluster().clone(),
@@ -179,6 +184,7 @@ fn plans(config: &Config, catalog: &Catalog, clock: &Clock, threads: &[Arbiter])
         threads: threads.iter().map(Arbiter::handle).collect(),
     })
     .with_file(config.data.join("quota-tokens"))
+    .await
 }
 
 /// The threads that compile stages.

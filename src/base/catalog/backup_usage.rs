@@ -5,12 +5,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::future::LocalBoxFuture;
-use time::Date;
 
 use super::{Catalog, Document, Error, keys};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
 use turnpike_model::rest::Usage;
-use turnpike_model::rest::usage::{Window, date};
+use turnpike_model::rest::usage::{Day, Window, date, month};
 
 /// Number of documents that are read, and of keys that are measured, at a time.
 const BATCH: usize = 500;
@@ -42,39 +41,48 @@ impl Catalog {
     /// Returns whether all keys were measured.
     async fn deduct_in_time(&self, now: i64, values: &mut Values) -> Result<bool, Error> {
         let today = date(self.quota_time(now)?);
-        let plans = self.leased_keys(today).await;
+        // Just after midnight, nodes still have yesterday's tokens.
+        let days = Window { first: today.previous_day().unwrap_or(today), last: today };
+        let plans = self.leased_keys(days).await;
         let keys = plans.values().map(|keys| keys.len() as u32).sum::<u32>();
         let within = TIMEOUT + (TIME_FOR_KEYS.0 * keys).min(TIME_FOR_KEYS.1);
-        let done = tokio::time::timeout(within, self.deduct_leases(plans, today, values)).await;
+        let done = tokio::time::timeout(within, self.deduct_leases(plans, days, values)).await;
         Ok(done.ok().transpose()?.is_some())
     }
 
     async fn deduct_leases(
         &self,
         plans: BTreeMap<UsagePlanId, Vec<ApiKeyId>>,
-        today: Date,
+        days: Window,
         values: &mut Values,
     ) -> Result<(), Error> {
         for (id, leased) in plans {
             let Some(plan) = self.read(|all| all.get(&keys::usage_plan(&id)))? else { continue };
             for batch in leased.chunks(BATCH) {
-                let days = Window { first: today, last: today };
                 let measured = self.measure_usage(&plan.value, batch, days).await?;
                 for (key, record) in batch.iter().zip(&measured.records) {
-                    let key = keys::usage(&id, key, today);
-                    let Some(mut usage) = self.read(|all| all.get(&key))?.map(|it| it.value) else {
-                        continue;
-                    };
-                    usage.days.insert(today.day(), record.day(today));
-                    usage.held.retain(|node, _| measured.silent.contains(node));
-                    values.extend(usage.encode().map(|bytes| (key.as_str().to_owned(), bytes)));
+                    for first in days.months() {
+                        let key = keys::usage(&id, key, first);
+                        let Some(mut usage) = self.read(|all| all.get(&key))?.map(|it| it.value)
+                        else {
+                            continue;
+                        };
+                        for day in
+                            [days.first, days.last].into_iter().filter(|day| month(*day) == first)
+                        {
+                            usage.days.insert(day.day(), record.day(day));
+                        }
+                        usage.days.retain(|_, day| *day != Day::default());
+                        usage.held.retain(|node, _| measured.silent.contains(node));
+                        values.extend(usage.encode().map(|bytes| (key.as_str().to_owned(), bytes)));
+                    }
                 }
             }
         }
         Ok(())
     }
 
-    async fn leased_keys(&self, today: Date) -> BTreeMap<UsagePlanId, Vec<ApiKeyId>> {
+    async fn leased_keys(&self, days: Window) -> BTreeMap<UsagePlanId, Vec<ApiKeyId>> {
         let mut leased = BTreeMap::<_, Vec<_>>::new();
         let mut after = String::new();
         loop {
@@ -84,10 +92,15 @@ impl Catalog {
             after = last.to_string();
             for (name, document) in &page {
                 if let Some((plan, key)) = keys::parse_usage(name)
-                    && keys::usage(&plan, &key, today).as_str() == &**name
+                    && days
+                        .months()
+                        .any(|first| keys::usage(&plan, &key, first).as_str() == &**name)
                     && Usage::decode(&document.value).is_ok_and(|usage| !usage.held.is_empty())
                 {
-                    leased.entry(plan).or_default().push(key);
+                    let keys = leased.entry(plan).or_default();
+                    if keys.last() != Some(&key) {
+                        keys.push(key);
+                    }
                 }
             }
             tokio::task::yield_now().await;

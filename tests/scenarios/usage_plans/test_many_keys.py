@@ -55,12 +55,14 @@ def test_reserves_are_not_billed_even_if_the_whole_cluster_stops(cluster):
         node.stop()
     saved = cluster[2].data / "quota-tokens"
     lines = saved.read_bytes()
-    for node in cluster:
-        node.start()
-    for node in cluster:
+    for node in [node.start() for node in cluster[:2]]:
         node.wait_ready()
-    eventually(lambda: not saved.exists())
+    (key,) = seller.client.get_usage_plan_keys(usagePlanId=seller.plan, limit=1)["items"]
+    patch = replace("/remaining", "0")
+    seller.client.update_usage(usagePlanId=seller.plan, keyId=key["id"], patchOperations=patch)
+    cluster[2].start().wait_ready()
     assert seller.usage() == {2: 600}
+    assert seller.call(cluster[2], [key["value"]]) == {429: 1}
     # A file that is read again, and that ends in the middle of a line, changes nothing.
     cluster[2].stop()
     saved.write_bytes(lines[:-9])

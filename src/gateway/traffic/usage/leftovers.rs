@@ -19,6 +19,7 @@ use super::ledger::MAX_BATCH;
 use super::local_quota::LocalQuota;
 use turnpike_catalog::{Documents, Edit, Error, keys};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
+use turnpike_model::rest::Usage;
 use turnpike_observe::job_failed;
 
 /// Delay before another attempt to return leftovers.
@@ -35,6 +36,8 @@ pub(super) struct Leftover {
     /// The numbers of the node's last batch and last lease in the key's usage.
     posted: Option<u64>,
     leased: Option<u64>,
+    /// The sum of the grants in that usage.
+    granted: i64,
 }
 
 /// Takes all tokens of a key that are not known to have been returned.
@@ -51,9 +54,22 @@ pub(super) fn take(
         let [posted, leased] =
             [&usage.value.posted, &usage.value.leased].map(|it| it.get(&node).copied());
         let tokens = quota.returning.missing(day, posted)?;
-        Some(Leftover { plan: plan.clone(), key: key.clone(), day, tokens, node, posted, leased })
+        Some(Leftover {
+            plan: plan.clone(),
+            key: key.clone(),
+            day,
+            tokens,
+            node,
+            posted,
+            leased,
+            granted: granted(&usage.value),
+        })
     };
     quota.returning.days().into_iter().filter_map(of_day).collect()
+}
+
+fn granted(usage: &Usage) -> i64 {
+    usage.days.values().fold(0, |sum, day| sum.wrapping_add(day.granted))
 }
 
 /// Appends to the file, because it may still have the leftovers of an earlier process.
@@ -68,17 +84,24 @@ pub(super) fn save(file: &Path, leftovers: &[Leftover]) -> io::Result<()> {
     file.sync_all()
 }
 
-/// Returns the file's tokens as soon as the cluster is available, and then deletes the file.
-pub(super) async fn return_saved(store: Weak<impl LeaseStore>, file: PathBuf) {
-    let lines = match fs::read(&file) {
-        Ok(lines) => lines,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return,
-        Err(error) => return tracing::warn!(%error, ?file, "failed to read unused quota tokens"),
-    };
+/// Reads the file's leftovers, sorted.
+pub(super) fn load(file: &Path) -> Option<Vec<Leftover>> {
+    let lines = fs::read(file)
+        .inspect_err(|error| {
+            if error.kind() != io::ErrorKind::NotFound {
+                tracing::warn!(%error, ?file, "failed to read unused quota tokens");
+            }
+        })
+        .ok()?;
     // A line is incomplete if the node was killed while it wrote the file.
-    let lines = lines.split(|byte| *byte == b'\n');
-    let mut all: Vec<Leftover> = lines.flat_map(serde_json::from_slice).collect();
+    let mut all =
+        Vec::from_iter(lines.split(|byte| *byte == b'\n').flat_map(serde_json::from_slice));
     all.sort_unstable();
+    Some(all)
+}
+
+/// Returns the file's leftovers as soon as the cluster is available, and then deletes the file.
+pub(super) async fn return_saved(store: Weak<impl LeaseStore>, file: PathBuf, all: Vec<Leftover>) {
     // A batch that conflicts is halved, so that one busy key does not hold up the others.
     let mut batches = Vec::from_iter(all.chunks(MAX_BATCH));
     while let Some(batch) = batches.pop() {
@@ -126,8 +149,12 @@ fn edit(
             (usage.held.contains_key(&node), usage.posted.insert(node, number));
         for (_, date, leftover) in group {
             if was_held && (leftover.node, leftover.posted) == (node, posted) {
-                let used = &mut usage.days.entry(date.day()).or_default().used;
-                *used = used.saturating_sub(leftover.tokens);
+                let day = usage.days.entry(date.day()).or_default();
+                day.used = day.used.saturating_sub(leftover.tokens);
+                // `UpdateUsage` has set the remaining requests while these tokens counted as used.
+                if granted(&found.value) != leftover.granted {
+                    day.granted = day.granted.saturating_sub_unsigned(leftover.tokens);
+                }
                 if usage.leased.get(&node) == leftover.leased.as_ref() {
                     usage.held.remove(&node);
                 }

@@ -112,12 +112,22 @@ impl PlanRegistry {
     }
 
     /// Sets the file in which [`close`](Self::close) saves the tokens that it could not return, and
-    /// returns the tokens that the file has now.
-    #[must_use]
-    pub fn with_file(self, file: PathBuf) -> Self {
+    /// returns the tokens that the file has now. Without a majority, that continues in the background.
+    pub async fn with_file(self, file: PathBuf) -> Self {
         let file = self.shared.file.get_or_init(|| file).clone();
-        actix_web::rt::spawn(leftovers::return_saved(Arc::downgrade(&self.shared.store), file));
+        if let Some(all) = leftovers::load(&file) {
+            let (store, within) =
+                (Arc::downgrade(&self.shared.store), self.time_to_return(all.len()));
+            let returning = actix_web::rt::spawn(leftovers::return_saved(store, file, all));
+            let _ = tokio::time::timeout(within, returning).await;
+        }
         self
+    }
+
+    fn time_to_return(&self, keys: usize) -> Duration {
+        CLOSE_TIMEOUT
+            + CLOSE_PER_KEY * keys.min(MAX_RESERVES) as u32
+            + self.shared.store.cluster.allowance()
     }
 
     /// The catalog and the cluster.
@@ -280,9 +290,7 @@ impl PlanRegistry {
             self.shared.actors().into_iter().map(|actor| async move { actor.send(Close).await });
         let closing = join_all(closing.collect::<Vec<_>>());
         let keys: usize = self.shared.plans.lock().values().map(|plan| plan.keys.len()).sum();
-        let within = CLOSE_TIMEOUT
-            + CLOSE_PER_KEY * keys.min(MAX_RESERVES) as u32
-            + self.shared.store.cluster.allowance();
+        let within = self.time_to_return(keys);
         if tokio::time::timeout(within, closing).await.is_err() {
             tracing::warn!("failed to return all unused quota tokens within {within:?}");
         }
