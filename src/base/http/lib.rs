@@ -26,7 +26,6 @@ mod uri;
 pub mod usage;
 
 pub use body::{Body, BodyError, ByteStream, MAX_UNCOUNTED};
-pub use event_loop::boxed;
 pub use headers::{AsFieldValue, FieldValue, Headers, Key, Known, Name, cookie};
 pub use presence::Presence;
 pub use reply::Reply;

@@ -44,7 +44,6 @@ use endpoints::{Configured, Endpoints};
 use fetching::Fetcher;
 use roles::Roles;
 use sts::Sts;
-use turnpike_http::boxed;
 use turnpike_http::client::http1;
 use turnpike_identity::caller_proof::CallerProof;
 use turnpike_observe::clock::Clock;
@@ -222,8 +221,8 @@ impl Aws {
         let session = match endpoint.is_aws {
             true => self.session(identity).await?,
             false => {
-                boxed(|| self.bridge(call, &endpoint)).await?;
-                boxed(|| self.session_at(&endpoint, identity)).await?
+                Box::pin(self.bridge(call, &endpoint)).await?;
+                Box::pin(self.session_at(&endpoint, identity)).await?
             }
         };
         self.sign_with(call, &endpoint, &session).await

@@ -9,5 +9,4 @@ mod timer;
 pub(crate) use outbox::{Batched, Transport, end_of_turn};
 pub(crate) use read_buffer::{HEAD_READ, ReadBuffer, body_read};
 pub(crate) use task::OwnedTask;
-pub use task::boxed;
 pub(crate) use timer::LazyTimer;

@@ -1,6 +1,4 @@
-//! Tasks and large futures.
-
-use std::pin::Pin;
+//! A task that ends with its owner.
 
 use tokio::task::{JoinHandle, spawn_local};
 
@@ -17,10 +15,4 @@ impl Drop for OwnedTask {
     fn drop(&mut self) {
         self.0.abort();
     }
-}
-
-/// Like `Box::pin`, but the future is built in its box instead of being copied there.
-#[inline(always)]
-pub fn boxed<F: Future>(make: impl FnOnce() -> F) -> Pin<Box<F>> {
-    Box::into_pin(Box::write(Box::new_uninit(), make()))
 }

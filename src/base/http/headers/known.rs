@@ -1,10 +1,6 @@
 //! The header names that the gateway looks for or writes itself. A name is recognized once, when its
 //! field is added; from then on it is compared as a number.
 
-use std::sync::LazyLock;
-
-use http_for_h2::HeaderName;
-
 macro_rules! known {
     ($($name:ident $spelled:literal,)*) => {
         /// A header name with a meaning to the gateway.
@@ -125,16 +121,6 @@ impl Known {
             }
             slot = (slot + 1) % SLOTS;
         }
-    }
-
-    /// The name as HTTP/2 has it. A clone of a static name needs neither memory nor a count.
-    pub(crate) fn for_http2(self) -> HeaderName {
-        static NAMES: LazyLock<Vec<HeaderName>> = LazyLock::new(|| {
-            ALL.iter()
-                .map(|(_, name)| HeaderName::from_static(name.to_ascii_lowercase().leak()))
-                .collect()
-        });
-        NAMES[self as usize].clone()
     }
 
     /// The name as AWS spells it.

@@ -25,9 +25,7 @@ pub(crate) fn to_map(headers: &Headers, omitted: Option<Known>) -> HeaderMap {
             Some(Known::ApiKey) => true,
             _ => false,
         };
-        let name = name
-            .known()
-            .map_or_else(|| HeaderName::from_bytes(name.as_bytes()), |it| Ok(it.for_http2()));
+        let name = HeaderName::from_bytes(name.as_bytes());
         if let (Ok(name), Ok(mut value)) = (name, HeaderValue::from_bytes(value.as_bytes())) {
             value.set_sensitive(skips_table);
             map.append(name, value);

@@ -19,7 +19,7 @@ use super::{body, request};
 use crate::server::charges;
 use crate::server::service::{Answer, Client, Received, Service, bad_request};
 use crate::server::timeouts::ReadTimeouts;
-use crate::{FieldValue, Known, Presence, Reply, boxed, grpc};
+use crate::{FieldValue, Known, Presence, Reply, grpc};
 use turnpike_observe::clock::Clock;
 
 /// The state that the requests of a connection share.
@@ -90,7 +90,14 @@ impl<A: Service> Exchange<A> {
             return;
         };
         let mut reply = match opened.request {
-            Ok(request) => boxed(|| self.ask(request, &opened.call, &mut respond)).await,
+            Ok(request) => {
+                // Allocated first, so that the future is built in place instead of being copied.
+                Box::into_pin(Box::write(
+                    Box::new_uninit(),
+                    self.ask(request, &opened.call, &mut respond),
+                ))
+                .await
+            }
             Err(reply) => reply(),
         };
         charges::response(&mut reply, || opened.meter.holder);

@@ -28,7 +28,7 @@ use tokio::io::AsyncRead;
 
 use super::service::{Client, Service};
 use super::timeouts::Timeouts;
-use crate::event_loop::{Transport, boxed};
+use crate::event_loop::Transport;
 use crate::http2::{MAX_HEADERS, MAX_UNSENT, STREAM_WINDOW};
 use crate::memory::{Holder, Pace};
 use coalesced::Coalesced;
@@ -118,7 +118,7 @@ fn poll_requests<S: AsyncRead + Transport>(
         let exchange = Rc::clone(exchange);
         UNSTARTED.set(UNSTARTED.get() + 1);
         // Boxed, because a future is copied several times on its way into a task.
-        tokio::task::spawn_local(boxed(|| async move {
+        tokio::task::spawn_local(Box::pin(async move {
             UNSTARTED.set(UNSTARTED.get() - 1);
             exchange.answer(opened, respond).await;
         }));

@@ -19,8 +19,8 @@ use super::monitoring::log_lines;
 use super::state::{Answer, Answered, Call, Mapped, Outcome, Prepared, Routed};
 use crate::integration::lambda::{FUNCTION_ERROR, Invocation, MAX_PAYLOAD};
 use crate::message::Refusal;
+use turnpike_http::Body;
 use turnpike_http::client::http1;
-use turnpike_http::{Body, boxed};
 
 /// Maximum length of a streamed response that a test invocation reads, in bytes: AWS's limit.
 const MAX_TESTED: u64 = 1024 * 1024;
@@ -46,7 +46,7 @@ pub(super) async fn call(
             Answer::Streamed(Box::new(Box::pin(streaming).await?))
         }
         Call::Lambda(invocation, shown) => {
-            Answer::Lambda(boxed(|| invoke(*invocation, shown, backends, outcome)).await?)
+            Answer::Lambda(Box::pin(invoke(*invocation, shown, backends, outcome)).await?)
         }
         Call::Http(mut call) => {
             Answer::Http(endpoint::call(&mut call, &routed, backends, outcome).await?)

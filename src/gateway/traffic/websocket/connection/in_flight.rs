@@ -13,7 +13,6 @@ use super::session::MessageHandler;
 use crate::execute::socket::{self, Answered};
 use crate::execute::{Connection, Execute};
 use crate::websocket::registry::Registration;
-use turnpike_http::boxed;
 use turnpike_http::websocket::{self, Message};
 
 /// Maximum number of messages of one connection that are processed concurrently. At the limit no
@@ -111,7 +110,7 @@ impl MessageHandler for InFlightMessages {
         let message =
             if is_binary { socket::Message::Bytes(bytes) } else { socket::Message::Text(bytes) };
         let mut future: InFlight =
-            boxed(|| async move { execute.message(&connection, message, now).await });
+            Box::pin(async move { execute.message(&connection, message, now).await });
         match future.as_mut().poll(context) {
             Poll::Ready(answered) => self.finish(answered),
             Poll::Pending => {
