@@ -71,6 +71,20 @@ def test_reserves_are_not_billed_even_if_the_whole_cluster_stops(cluster):
     assert seller.usage() == {2: 600}
 
 
+def test_saved_tokens_do_not_delay_a_node_that_starts_without_a_majority(cluster):
+    seller, last = Seller(cluster, 600), cluster[2]
+    assert seller.call(last, seller.keys) == {200: 600}
+    for node in cluster:
+        node.stop()
+    last.start().wait_ready()
+    saved = last.data / "quota-tokens"
+    assert saved.exists()
+    assert "waiting for the return" not in last.data.with_suffix(".log").read_text()
+    cluster[0].start().wait_ready()
+    eventually(lambda: not saved.exists())
+    assert seller.usage() == {1: 600}
+
+
 def test_many_keys_get_their_last_tokens_from_other_nodes_reserves(cluster):
     seller = Seller(cluster, 300)
     assert seller.call(cluster[1], seller.keys) == {200: 300}

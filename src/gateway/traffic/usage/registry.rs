@@ -119,7 +119,11 @@ impl PlanRegistry {
             let (store, within) =
                 (Arc::downgrade(&self.shared.store), self.time_to_return(all.len()));
             let returning = actix_web::rt::spawn(leftovers::return_saved(store, file, all));
-            let _ = tokio::time::timeout(within, returning).await;
+            // The node serves nothing during this wait.
+            if self.shared.store.cluster.health().has_majority {
+                tracing::info!("waiting for the return of unused quota tokens");
+                let _ = tokio::time::timeout(within, returning).await;
+            }
         }
         self
     }
