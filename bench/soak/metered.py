@@ -4,17 +4,19 @@ import datetime
 import itertools
 import random
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from access_logs import DESTINATION
-from conftest import eventually, replace, serve
+from conftest import Node, eventually, replace, serve
 from connections import Http
 from passthrough import command
-from plans import COMPONENTS, KEYED, day, make_plan
+from plans import COMPONENTS, KEYED, ask, day, make_plan
 from pools import forwarding
 from rig import Rig
 from telemetry import api_of
 
 KEYS_PER_IMPORT = 10_000
+WARM_UP_CLIENTS = 32
 LOG_FORMAT = "$context.requestId $context.identity.apiKeyId $context.status"
 ROLLOUT = (
     "--mirror 2s --mirror-sample 50 --mirror-values --steps 50 --hold 2s --interval 1s"
@@ -47,6 +49,17 @@ class Metered:
         for first in range(0, keys, KEYS_PER_IMPORT):
             rows = [f"soak,{key},{self.plan}" for key in self.keys[first : first + KEYS_PER_IMPORT]]
             client.import_api_keys(body="\n".join(["Name,Key,UsagePlanIds", *rows]), format="csv")
+        self.warm_up_requests = 0
+        for node in rig.nodes:
+            self.warm_up(node)
+
+    def warm_up(self, node: Node) -> None:
+        """Uses each key once. Otherwise, rare keys would fill the caches like a slow leak."""
+        url = node.url(self.api, "prod", "/pets")
+        with ThreadPoolExecutor(WARM_UP_CLIENTS) as pool:
+            statuses = list(pool.map(lambda key: ask(url, key).status, self.keys))
+        self.warm_up_requests += statuses.count(200)
+        assert set(statuses) == {200}, f"expected status 200, got {set(statuses)}"
 
     def call(self, _: int) -> None:
         (key,) = random.choices(self.keys, cum_weights=self.zipf)
@@ -76,6 +89,7 @@ class Metered:
         )
 
     def check_usage(self, responses: int) -> None:
+        responses += self.warm_up_requests
         pages = self.clients[self.rig.pick()].get_paginator("get_usage")
         period = {"startDate": self.first_day, "endDate": today(), "limit": 500}
         total = sum(

@@ -76,7 +76,7 @@ class Rig:
     def pick(self) -> Node:
         return random.choice(self.ready or self.nodes)
 
-    def restart(self, turn: int) -> None:
+    def restart(self, turn: int) -> Node:
         node = self.nodes[turn % len(self.nodes)]
         print(f"restarting {node.data.name}", file=sys.stderr)
         del self.started[node]
@@ -85,6 +85,7 @@ class Rig:
         node.start().wait_ready()
         self.started[node] = time.monotonic()
         assert status == 0, f"{node.data.name} exited with status {status}"
+        return node
 
     def check_running(self, _: int) -> None:
         for node in self.nodes:

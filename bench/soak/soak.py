@@ -17,7 +17,7 @@ import http_load
 import socket_load
 from flatness import Check, History, judge
 from metered import Metered
-from pacing import Workload, stop
+from pacing import Step, Workload, stop
 from rig import Rig
 from sampling import watch
 
@@ -77,7 +77,8 @@ def run(rig: Rig, options: argparse.Namespace) -> tuple[list[Workload], History]
         workload.start(began)
     restarts = []
     if began + options.restart_every + 1 < end:
-        restarts.append(Workload("restarts", rig.restart, 1 / options.restart_every))
+        restart: Step = lambda turn: metered.warm_up(rig.restart(turn))
+        restarts.append(Workload("restarts", restart, 1 / options.restart_every))
         restarts[0].start(began + options.restart_every, end)
     try:
         history = watch(rig, timed, began, end)
