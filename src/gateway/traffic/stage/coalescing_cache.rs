@@ -26,6 +26,10 @@ const TYPICAL_KEY: usize = 2048;
 const MAX_INITIAL_CAPACITY: usize = 100_000;
 /// Number of bytes at the end of a signed token that are hashed: 192 bits of its signature.
 const HASHED_OF_TOKEN: usize = 32;
+/// Minimum interval between searches for expired entries.
+const SWEEP_INTERVAL: Duration = Duration::from_secs(10);
+/// Size of the largest cache that is searched, in bytes. A request waits for the search.
+const MAX_SWEPT: u64 = 16 * 1024 * 1024;
 
 /// Identifies an entry.
 pub(super) type Key = Arc<str>;
@@ -115,6 +119,7 @@ pub struct CoalescingCache<V: Weighed> {
     computing: Mutex<HashMap<Key, watch::Receiver<()>>>,
     /// The latest flush that was applied, by its number in the catalog.
     flushes: AtomicU64,
+    swept: Mutex<Instant>,
 }
 
 /// The result of a lookup.
@@ -148,6 +153,7 @@ impl<V: Weighed> CoalescingCache<V> {
             entries: Entries::with(items, size, Weigh, hashing, DefaultLifecycle::default()),
             computing: Mutex::default(),
             flushes: AtomicU64::new(flushes),
+            swept: Mutex::new(Instant::now()),
         }
     }
 
@@ -196,6 +202,18 @@ impl<V: Weighed> CoalescingCache<V> {
         None
     }
 
+    /// Removes expired entries, if that is due. Nobody looks up a token that has been replaced, so
+    /// a few callers would otherwise fill the whole cache.
+    fn sweep(&self, now: Instant) {
+        if self.size <= MAX_SWEPT
+            && let Ok(mut swept) = self.swept.try_lock()
+            && now >= *swept + SWEEP_INTERVAL
+        {
+            *swept = now;
+            self.entries.retain(|_, entry| entry.expires > now);
+        }
+    }
+
     /// A reservation for which others wait. If there is one already, returns the key, and a channel
     /// that closes when that one has ended.
     fn reserve_first(
@@ -219,8 +237,10 @@ impl<V: Weighed> Reservation<V> {
     /// Caches a value for some time, unless the cache was flushed while the value was computed.
     pub fn insert(self, value: Arc<V>, ttl: Duration) {
         if self.flushes == self.cache.flushes.load(Ordering::Acquire) {
-            let entry = Entry { value, expires: Instant::now() + ttl };
+            let now = Instant::now();
+            let entry = Entry { value, expires: now + ttl };
             self.cache.entries.insert(Arc::clone(&self.key), Arc::new(entry));
+            self.cache.sweep(now);
         }
     }
 }
@@ -288,6 +308,17 @@ mod tests {
         insert(&cache, "c", b"4");
         cache.flush(1);
         assert_eq!(look(&cache, "c").await.as_deref(), Some(&b"4"[..]));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn expired_values_are_removed_even_if_nobody_asks_for_them() {
+        let cache = Arc::new(Bytes::new(1_000_000, 0));
+        for number in 0..100 {
+            tokio::time::advance(MINUTE / 4).await;
+            insert(&cache, &number.to_string(), b"1");
+        }
+        assert_eq!(cache.entries.len(), 4);
+        assert!(cache.get("96").is_some());
     }
 
     #[tokio::test]
