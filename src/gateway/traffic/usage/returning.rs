@@ -35,12 +35,15 @@ impl Returning {
 
     /// Notes that these tokens are recorded.
     pub(super) fn confirm(&self, returned: &BTreeMap<Day, u64>) {
-        self.0.lock().retain_mut(|tokens| {
+        let mut all = self.0.lock();
+        all.retain_mut(|tokens| {
             if let Some(count) = returned.get(&tokens.day) {
                 (tokens.count, tokens.batch) = (tokens.count.saturating_sub(*count), None);
             }
             tokens.count > 0
         });
+        // Every key has such a list, and it is nearly always empty.
+        all.shrink_to_fit();
     }
 
     pub(super) fn days(&self) -> Vec<Day> {

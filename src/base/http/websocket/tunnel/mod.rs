@@ -20,7 +20,7 @@ use super::status::GOING_AWAY;
 use super::writer;
 use crate::Signal;
 use crate::client_stream::ClientStream;
-use crate::event_loop::{Batched, LazyTimer, ReadBuffer, Transport};
+use crate::event_loop::{Batched, LazyTimer, ReadBuffer, Transport, outbox};
 use crate::memory::{Account, Holder, Pace};
 use boundaries::Boundaries;
 use flow::Flow;
@@ -97,7 +97,10 @@ impl<B: AsyncRead + Transport> Tunnel<B> {
             account: Account::default(),
             pace: Pace::default(),
         };
-        this.client.send_later(response);
+        // A sent buffer becomes a spare one, so each tunnel would otherwise add to the spares.
+        let mut message = outbox::buffer();
+        message.extend(response);
+        this.client.send_later(message);
         this.client.hurry();
         this.up.unsent.extend_from_slice(client.1);
         this.frames.advance(&this.down.unsent, false);
