@@ -29,7 +29,7 @@ const HASHED_OF_TOKEN: usize = 32;
 /// Minimum interval between searches for expired entries.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(10);
 /// Size of the largest cache that is searched, in bytes. A request waits for the search.
-const MAX_SWEPT: u64 = 16 * 1024 * 1024;
+pub(super) const MAX_SWEPT: u64 = 16 * 1024 * 1024;
 
 /// Identifies an entry.
 pub(super) type Key = Arc<str>;

@@ -4,12 +4,12 @@
 use std::sync::Arc;
 
 use super::authorizer::{CompiledAuthorizer, PermissionCache};
-use crate::stage::coalescing_cache::Keys;
+use crate::stage::coalescing_cache::{Keys, MAX_SWEPT};
 use turnpike_model::id::DeploymentId;
 use turnpike_model::rest::Authorizer;
 
-/// Maximum size of an authorizer's cache on a node, in bytes.
-const MAX_CACHE_SIZE: u64 = 16 * 1024 * 1024;
+/// Maximum size of an authorizer's cache on a node, in bytes. A larger one would keep expired tokens.
+const MAX_CACHE_SIZE: u64 = MAX_SWEPT;
 
 /// The caches of all authorizers of a stage.
 #[derive(Default)]
