@@ -268,4 +268,7 @@ def test_a_cluster_with_older_nodes_polls_a_stream(tmp_path, moto, older):
         assert list(map(data, received.records(stream, 2))) == ["a", "b"]
         for node in cluster:
             node.client().create_rest_api(name="still healthy")
-        assert "ERROR" not in cluster[0].tail() + cluster[1].tail()
+        # These releases log this when two nodes join at the same moment. The second one retries.
+        harmless = "already undergoing a configuration change"
+        lines = (cluster[0].tail() + cluster[1].tail()).splitlines()
+        assert not [line for line in lines if "ERROR" in line and harmless not in line]
