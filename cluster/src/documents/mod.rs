@@ -1,8 +1,8 @@
 //! A node's documents, in memory: sorted by key, and compressed unless they are in use.
 //!
 //! Most documents of a large application resemble each other and are rarely read. So neighbours are
-//! stored together in compressed pages. A page is decompressed when one of its documents is read,
-//! and unpacked when they are listed. The latest results of both are cached. The application can
+//! stored together in compressed pages. A page is unpacked when it is read, or only decompressed if
+//! one document is read while many pages are in use. Both results are cached. The application can
 //! have the values of some documents kept on the [shelf](crate::shelf) instead.
 
 mod builder;
@@ -150,15 +150,20 @@ impl Documents {
     fn in_page(&self, key: &str) -> Option<Document> {
         let (_, page) = self.page(key)?;
         page.get(key, |packed| {
-            if let Some(all) = self.unpacked.get(&page.number) {
+            let search = |all: Arc<[KeyedDocument]>| {
                 let at = all.binary_search_by(|(known, _)| (**known).cmp(key)).ok()?;
-                return Some(all[at].1.clone());
+                Some(all[at].1.clone())
+            };
+            if let Some(all) = self.unpacked.get(&page.number) {
+                return search(all);
+            } else if let Some(run) = self.decompressed.get(&page.number) {
+                return run.find(key)?;
+            } else if self.unpacked.weight() < self.unpacked.capacity() / 2 {
+                // Unpacking pays off if the page stays in the cache, because lookups are faster.
+                return search(self.unpack(page));
             }
-            let run = self.decompressed.get(&page.number).unwrap_or_else(|| {
-                let run = packed.decompressed();
-                self.decompressed.insert(page.number, run.clone());
-                run
-            });
+            let run = packed.decompressed();
+            self.decompressed.insert(page.number, run.clone());
             run.find(key)?
         })
     }

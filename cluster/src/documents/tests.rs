@@ -95,10 +95,13 @@ fn compare(documents: &Documents, model: &BTreeMap<Arc<str>, Document>) {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
     #[test]
-    fn pages_are_one_ordered_map(steps in proptest::collection::vec(step(), 1..300)) {
+    fn pages_are_one_ordered_map(steps in proptest::collection::vec(step(), 1..300), has_room in any::<bool>()) {
         let disk = Arc::new(Platter::new(1, Duration::ZERO..Duration::ZERO).using());
         let shelf = Shelf::new(disk, is_shelved, 0);
         let (mut documents, mut model) = (Documents::new(Some(Arc::clone(&shelf))), BTreeMap::new());
+        if !has_room {
+            documents.unpacked = super::Cache::with_weighter(1, 1, super::Weight);
+        }
         for (revision, step) in (1..).zip(steps) {
             match step {
                 Step::Put(key, size) => {
