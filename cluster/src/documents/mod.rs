@@ -1,9 +1,9 @@
 //! A node's documents, in memory: sorted by key, and compressed unless they are in use.
 //!
 //! Most documents of a large application resemble each other and are rarely read. So neighbours are
-//! stored together in compressed pages. A page is unpacked when it is read, or only decompressed if
-//! one document is read while many pages are in use. Both results are cached. The application can
-//! have the values of some documents kept on the [shelf](crate::shelf) instead.
+//! stored together in compressed pages. A page is unpacked into a cache when it is read. Once that
+//! is half full, reading one document only decompresses its page, into a second cache. The
+//! application can have the values of some documents kept on the [shelf](crate::shelf) instead.
 
 mod builder;
 mod cursor;

@@ -50,14 +50,15 @@ fn compare(documents: &Documents, model: &BTreeMap<Arc<str>, Document>) {
     let expected: Vec<KeyedDocument> =
         model.iter().map(|(key, document)| (Arc::clone(key), document.clone())).collect();
     assert_eq!(documents.len(), model.len());
-    assert!(documents.keys().eq(model.keys().cloned()));
-    let frozen = documents.freeze();
-    assert_eq!(frozen.len(), model.len());
-    assert!(frozen.eq(expected.iter().cloned()));
+    // These lookups come first, because a listing unpacks every page.
     for (key, document) in &expected {
         assert_eq!(documents.get(key).as_ref(), Some(document), "{key}");
         assert_eq!(documents.get(&format!("{key}/none")), None);
     }
+    assert!(documents.keys().eq(model.keys().cloned()));
+    let frozen = documents.freeze();
+    assert_eq!(frozen.len(), model.len());
+    assert!(frozen.eq(expected.iter().cloned()));
     assert_eq!(documents.memory, documents.pages.values().map(page::Page::memory).sum::<usize>());
     let newest = model.values().map(|document| document.revision).max().unwrap_or_default();
     for prefix in ["", "a", "a/", "a/a", "a/ab/", "b/", "b/d", "c", "a/a/b"] {
@@ -100,6 +101,7 @@ proptest! {
         let shelf = Shelf::new(disk, is_shelved, 0);
         let (mut documents, mut model) = (Documents::new(Some(Arc::clone(&shelf))), BTreeMap::new());
         if !has_room {
+            // Half of this capacity is zero, so lookups only decompress.
             documents.unpacked = super::Cache::with_weighter(1, 1, super::Weight);
         }
         for (revision, step) in (1..).zip(steps) {
