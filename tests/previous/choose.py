@@ -24,7 +24,9 @@ NOT_THE_NODE = re.compile(
     r"|migration/test_migration_models"
 )
 # In a release's scenarios, these names mean releases that are even earlier.
-OTHER_RELEASES = re.compile(r"\b(FIRST|SECOND|PREVIOUS)\b|\bneeds_(first|second|previous)\b")
+OTHER_RELEASES = re.compile(
+    r"\b(FIRST|SECOND|THIRD|PREVIOUS|RECENT)\b|\bneeds_(first|second|third|previous)\b"
+)
 HEADING = (
     "# The previous release's quick scenarios, by file or by function. choose.py writes this list."
 )

@@ -16,7 +16,7 @@ from conftest import BINARY, eventually, fetch, free_port, nodes, refused
 from declared_pools import Balancer, Group
 from dns_server import DnsServer
 from pools import Callers, connect, metric, named, node_with, proxy, served_by, started_targets
-from releases import PREVIOUS, needs_previous
+from releases import THIRD, needs_third
 from server_processes import FAULTS, running
 from targets import dropping, failing, hanging, holding, ok
 from telemetry import api_of
@@ -231,9 +231,9 @@ def test_a_target_that_has_just_died_does_not_count_as_healthy(node, start):
     )
 
 
-@needs_previous
+@needs_third
 def test_settings_are_rejected_while_a_node_would_ignore_them(tmp_path):
-    place = lambda number: {"binary": PREVIOUS if number == 2 else BINARY}
+    place = lambda number: {"binary": THIRD if number == 2 else BINARY}
     with nodes(tmp_path, 2, place) as (new, _):
         api = api_of(proxy(new, "127.0.0.1:1")("/a"))
         for words in [

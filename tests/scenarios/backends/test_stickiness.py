@@ -10,7 +10,7 @@ import socketio
 
 from conftest import BINARY, build, fetch, nodes, refused, replace
 from passthrough import Pool, command, front, needs_modules, node_client, node_server
-from releases import PREVIOUS, needs_previous
+from releases import THIRD, needs_third
 from resumable import balancer, needs_clients
 
 
@@ -131,9 +131,9 @@ def test_a_cache_does_not_hand_out_the_cookie_of_another_caller(three, servers):
     assert [bool(cookies(fetch(three[0].url(api, "prod", "/pets")))) for _ in "ab"] == [True, False]
 
 
-@needs_previous
+@needs_third
 def test_settings_that_an_earlier_release_would_ignore_wait_for_the_upgrade(tmp_path, backend):
-    with nodes(tmp_path, 3, lambda _: {"binary": PREVIOUS}) as started:
+    with nodes(tmp_path, 3, lambda _: {"binary": THIRD}) as started:
         node = started[2]
         node.stop()
         node.binary = BINARY

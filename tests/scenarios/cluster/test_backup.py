@@ -15,7 +15,17 @@ from conftest import KEY, SECRET, Node, build, eventually, fetch, nodes, plain, 
 from functions import make, package, permit
 from lambda_api import proxy
 from operations import CERTIFICATE, FUNCTION
-from releases import FIRST, PREVIOUS, RECENT, SECOND, needs_first, needs_previous, needs_second
+from releases import (
+    FIRST,
+    PREVIOUS,
+    RECENT,
+    SECOND,
+    THIRD,
+    needs_first,
+    needs_previous,
+    needs_second,
+    needs_third,
+)
 from workload import Workload
 
 FUNCTIONS = {"environment": {"TURNPIKE_FUNCTIONS": "on"}}
@@ -296,6 +306,7 @@ def test_the_root_credentials_stay_those_of_each_cluster(tmp_path):
         pytest.param({}, {}, id="cluster secret"),
         pytest.param({}, {"TURNPIKE_ENCRYPTION_KEY": "k" * 32}, id="encryption key"),
         pytest.param({"binary": PREVIOUS}, {}, id="previous release", marks=needs_previous),
+        pytest.param({"binary": THIRD}, {}, id="0.3.0", marks=needs_third),
         pytest.param({"binary": SECOND}, {}, id="0.2.0", marks=needs_second),
         pytest.param({"binary": FIRST}, {}, id="0.1.0", marks=needs_first),
     ],

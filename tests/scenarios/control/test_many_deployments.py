@@ -7,7 +7,7 @@ import subprocess
 
 from conftest import BINARY, Node, eventually, fetch, nodes, replace, serve
 from integrations import mock
-from releases import PREVIOUS, SECOND, needs_previous, needs_second
+from releases import SECOND, THIRD, needs_second, needs_third
 from sockets import signed
 from workload import incompressible
 
@@ -54,28 +54,28 @@ def log_of(node):
     return pathlib.Path(f"{node.data}.log").read_text()
 
 
-@needs_previous
+@needs_third
 def test_equal_deployments_are_stored_once_after_the_last_node_is_upgraded(tmp_path):
     def back_up(node, binary):
         run(node, binary, "cluster", "backup", "--force", backup)
         return backup.stat().st_size
 
     backup = tmp_path / "backup"
-    with nodes(tmp_path, 2, lambda number: {"binary": (BINARY, PREVIOUS)[number - 1]}) as cluster:
+    with nodes(tmp_path, 2, lambda number: {"binary": (BINARY, THIRD)[number - 1]}) as cluster:
         new, old = cluster
         api = large_api(old)
         deployments = deploy(old, api, 35)
         snapshot = new.data / "snapshot"
         eventually(snapshot.exists)
         assert min(snapshot.stat().st_size, back_up(new, BINARY)) > 10 * MIB
-        run(new, PREVIOUS, "cluster", "verify", backup)
+        run(new, THIRD, "cluster", "verify", backup)
 
         # The upgrade alone leaves the way back open.
-        for binary in (BINARY, PREVIOUS, BINARY):
+        for binary in (BINARY, THIRD, BINARY):
             restart(old, binary)
         is_recorded = lambda: RECORDED in log_of(new) + log_of(old)
         eventually(lambda: deploy(new, api, 1) and is_recorded(), pause=0.5)
-        assert back_up(new, PREVIOUS) > 10 * MIB, "an earlier CLI gets a format that it reads"
+        assert back_up(new, THIRD) > 10 * MIB, "an earlier CLI gets a format that it reads"
         assert back_up(new, BINARY) < 2 * MIB, "the draft, and one deployment"
         eventually(lambda: deploy(new, api, 1) and snapshot.stat().st_size < 2 * MIB, within=60)
 
@@ -85,11 +85,11 @@ def test_equal_deployments_are_stored_once_after_the_last_node_is_upgraded(tmp_p
         for node, deployment in zip(cluster, deployments, strict=False):
             switch(node, api, deployment)
 
-        late = Node(tmp_path, 4, new.address("cluster"), binary=PREVIOUS).start()
+        late = Node(tmp_path, 4, new.address("cluster"), binary=THIRD).start()
         assert late.process.wait(60) == 1
         assert "the cluster needs a release of level 3" in late.tail()
         old.stop()
-        old.binary = PREVIOUS
+        old.binary = THIRD
         assert old.start().process.wait(60) == 1
         assert "needs a release of level 3" in old.tail()
 

@@ -16,7 +16,7 @@ from integrations import mock, parameter
 from plans import Load, make_plan
 from portal_accounts import BEHIND_PROXY, Store
 from portals import Portal, Visitor
-from releases import PREVIOUS, needs_previous
+from releases import THIRD, needs_third
 from signatures import ROOT, sign, signed
 
 NODE_ENVIRONMENT = BEHIND_PROXY
@@ -59,9 +59,9 @@ def test_an_editor_cannot_forge_a_source_address(node):
     assert tried["status"] == 403
 
 
-@needs_previous
+@needs_third
 def test_only_portals_of_an_earlier_release_are_open_by_default(tmp_path):
-    node = Node(tmp_path, 1, binary=PREVIOUS).start().wait_ready()
+    node = Node(tmp_path, 1, binary=THIRD).start().wait_ready()
     with contextlib.ExitStack() as stack:
         stack.callback(node.kill)
         old = Store(node)

@@ -8,7 +8,7 @@ from conftest import build, fetch, nodes, replace
 from identities import statement, user
 from lossy_source import like_aws
 from migrations import migrate, pair
-from releases import PREVIOUS, needs_previous
+from releases import THIRD, needs_third
 
 JSON = "application/json"
 NULLABLE = {"oneOf": [{"type": "string"}, {"type": "null"}]}
@@ -102,11 +102,11 @@ def test_an_empty_template_hides_the_body_only_in_an_older_behavior_version(both
     assert b"/old" in body(both[1])
 
 
-@needs_previous
-def test_an_api_of_the_previous_release_keeps_its_behavior(both, backend, tmp_path):
+@needs_third
+def test_an_api_of_0_3_0_keeps_its_behavior(both, backend, tmp_path):
     target = both[1]
     body = lambda node, api: fetch(node.url(api, "prod", "/rex"), "POST", body=b"{}").body
-    with nodes(tmp_path, 1, lambda number: {"binary": PREVIOUS}) as (source,):
+    with nodes(tmp_path, 1, lambda number: {"binary": THIRD}) as (source,):
         api, tagged, denied = (deploy(source, backend, "{}")["restApiId"] for _ in range(3))
         tags = {"turnpike:behavior-version": "0.2"}
         arn = f"arn:aws:apigateway:us-east-1::/restapis/{tagged}"
@@ -116,7 +116,7 @@ def test_an_api_of_the_previous_release_keeps_its_behavior(both, backend, tmp_pa
         assert target.client().get_tags(resourceArn=arn)["tags"] == tags
         assert migrate(source.admin, target, "--api", api, "--api", tagged).writes == 0
 
-        # A user with the permissions that the previous release required can still migrate.
+        # A user with the permissions that 0.3.0 required can still migrate.
         denial = statement("turnpike:ManageDeployments", effect="Deny")
         with user(target.client("iam"), "limited", statement("*"), denial) as limited:
             keys = {

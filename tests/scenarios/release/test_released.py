@@ -3,6 +3,7 @@
 import ast
 import contextlib
 import datetime
+import hashlib
 import json
 import pathlib
 import re
@@ -13,14 +14,17 @@ import types
 import botocore.response
 import pytest
 
-from conftest import BINARY, Node, fetch, plain, refused
+from conftest import BINARY, Node, eventually, fetch, nodes, plain, refused, replace
 from portal_accounts import Client
+from resumable import Raw
 from stacks import Stack
 
 ROOT = pathlib.Path(__file__).parents[3]
 RELEASES = sorted(path for path in (ROOT / "tests/released").iterdir() if path.is_dir())
 RELEASED = [pytest.param(path, id=path.name) for path in RELEASES]
 WITH_READS = [release for release in RELEASED if (release.values[0] / "reads.json").exists()]
+FOURTH = ROOT / "tests/released/b34ef75"
+SECRET = "a-secret-of-the-cluster"
 # 0.1.0 and 0.2.0, whose throttles count per node.
 BEFORE_SCOPES = [release for release in RELEASED if release.id in ("e5a54ed", "71f42e1")]
 # Where today's answer differs from a release's because that was wrong: the path of the value in
@@ -46,7 +50,7 @@ def opened(release, directory):
     """Today's node on a copy of a release's data."""
     with tarfile.open(release / "data.tar.gz") as archive:
         archive.extractall(directory, filter="data")
-    environment = {"TURNPIKE_CLUSTER_SECRET": "a-secret-of-the-cluster"}
+    environment = {"TURNPIKE_CLUSTER_SECRET": SECRET}
     node = Node(directory, 1, environment=environment)
     (directory / "data").rename(node.data)
     try:
@@ -58,12 +62,12 @@ def opened(release, directory):
 
 
 def recorded(release, name):
-    """A release's record. `reads.json` has what 0.3.0 added in a member of its own."""
+    """A release's record. `reads.json` has what each release from 0.3.0 added in its own member."""
     file = release / name
     record = json.loads(file.read_text()) if file.exists() else {}
     for member in ("reads", "requests"):
-        if "0.3.0" in record:
-            record[member] += record["0.3.0"][member]
+        for version in record.keys() & {"0.3.0", "0.4.0"}:
+            record[member] += record[version][member]
     return record
 
 
@@ -314,8 +318,9 @@ def test_the_rollout_is_still_paused_and_can_be_resumed(services):
     assert state("resume") == "running"
 
 
-def test_a_cluster_of_0_3_0_keeps_its_throttle_scope_and_its_customer(tmp_path):
-    release = ROOT / "tests/released/126afe7"
+@pytest.mark.parametrize("commit", ["126afe7", "b34ef75"])
+def test_a_cluster_keeps_its_throttle_scope_and_its_customer(tmp_path, commit):
+    release = ROOT / "tests/released" / commit
     customer = recorded(release, "reads.json")["0.3.0"]["customer"]
     with opened(release, tmp_path) as node:
         throttles = node.command("cluster", "throttles", "--output", "json")
@@ -323,6 +328,82 @@ def test_a_cluster_of_0_3_0_keeps_its_throttle_scope_and_its_customer(tmp_path):
         client = Client(node, types.SimpleNamespace(host=customer["site"]))
         client.sign_in(customer["email"], customer["password"])
         assert list(map(client.value, client.keys())) == [customer["key"]]
+
+
+def check_additions_of_0_4_0(node):
+    added = recorded(FOURTH, "reads.json")["0.4.0"]
+
+    def output(*words):
+        done = node.command(*words, "--output", "json")
+        assert done.returncode == 0, done.stderr
+        return json.loads(done.stdout)
+
+    for api, version in added["behavior versions"].items():
+        assert output("upgrade", "api", api, "--dry-run")["from"] == version
+    for command in added["commands"]:
+        found = differences(command["output"], output(*command["arguments"]))
+        left_out = ("redirectUri", "previousSecretExpires")
+        assert [it for it in found if not it[0].endswith(left_out)] == []
+    day, rows = added["subscriptions"]["day"], added["subscriptions"]["rows"]
+    now = output("portal", "usage", "Acme", "--from", day, "--to", day)["usage"]
+    # Ended subscriptions expire after 400 days.
+    if datetime.date.today() - datetime.date.fromisoformat(day) < datetime.timedelta(399):
+        assert [{name: row[name] for name in rows[0]} for row in now] == rows
+
+    url, origin = added["function URL"], "https://shop.example.test"
+    headers = {"Host": url["host"], "Origin": origin}
+    response = fetch(f"http://{node.address('gateway')}{url['path']}", headers=headers)
+    assert (response.status, response.text) == (url["status"], url["body"])
+    assert response.headers["Access-Control-Allow-Origin"] == origin
+    with Raw(node, added["resumable API"], stage="live") as client:
+        assert client.token
+
+    equal, client = added["equal deployments"], node.client()
+    pages = client.get_paginator("get_deployments").paginate(
+        restApiId=equal["api"], PaginationConfig={"PageSize": 500}
+    )
+    assert sum(len(page["items"]) for page in pages) == equal["count"]
+    for deployment in equal["unserved"]:
+        change = replace("/deploymentId", deployment)
+        client.update_stage(restApiId=equal["api"], stageName="live", patchOperations=change)
+        body = fetch(node.url(equal["api"], "live", "/text")).body
+        assert hashlib.sha256(body).hexdigest() == equal["sha256 of GET /text"]
+
+
+def test_what_0_4_0_added_still_works(tmp_path):
+    with opened(FOURTH, tmp_path) as node:
+        check_additions_of_0_4_0(node)
+
+
+def test_the_backup_of_0_4_0_is_restored_whole(tmp_path):
+    environment = {"TURNPIKE_CLUSTER_SECRET": SECRET, "TURNPIKE_FUNCTIONS": "on"}
+    seen, reads = (recorded(FOURTH, name) for name in ("seen.json", "reads.json"))
+    del seen["calls"]
+    with nodes(tmp_path, 1, lambda _: {"environment": environment}) as (node,):
+        node.command("cluster", "restore", FOURTH / "backup").check_returncode()
+        assert not uncorrected(seen, read(node, {sent["api"] for sent in reads["requests"]}))
+        check_additions_of_0_4_0(node)
+
+
+def test_a_cluster_of_0_4_0_returns_the_quota_tokens_that_it_saved(tmp_path):
+    usage = recorded(FOURTH, "reads.json")["0.4.0"]["usage in cluster.tar.gz"]
+    with tarfile.open(FOURTH / "cluster.tar.gz") as archive:
+        archive.extractall(tmp_path, filter="data")
+    with contextlib.ExitStack() as stack:
+        for number in (1, 2, 3):
+            # The data directories have these addresses.
+            place = {"peers": f"127.77.4.{number}"}
+            node = Node(tmp_path, number, environment={"TURNPIKE_CLUSTER_SECRET": SECRET}, **place)
+            node.ports["cluster"], node.data = 19400, tmp_path / f"cluster/{number}"
+            stack.callback(node.start("--node-id", str(number)).kill)
+        client = node.wait_ready().client()
+
+        def total():
+            days = {"startDate": usage["day"], "endDate": usage["day"], "limit": 500}
+            found = client.get_usage(usagePlanId=usage["plan"], **days)["items"]
+            return sum(used for [(used, _)] in found.values())
+
+        eventually(lambda: total() == usage["requests"], what="the saved tokens", pause=0.2)
 
 
 def test_the_stack_still_accepts_an_update(services):

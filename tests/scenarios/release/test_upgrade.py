@@ -14,7 +14,7 @@ from conftest import BINARY, Echo, eventually, fetch, free_port, nodes, serve
 from consoles import Visitor, words
 from functions import ECHO, make, permit
 from http_apis import HttpApi, function, url
-from releases import PREVIOUS, SECOND, needs_previous, needs_second
+from releases import SECOND, THIRD, needs_second, needs_third
 from signatures import signed
 from streams import LINE, SLOW_LINES, TIMEOUT, streaming_backend
 from tls_clients import REGIONAL, ask, connected
@@ -238,11 +238,11 @@ def test_apis_of_0_2_0_keep_their_behavior_until_it_is_raised(world, tmp_path):
         assert "has the behavior version 0.3" in words(console.page(page))
 
 
-@needs_previous
+@needs_third
 def test_apis_that_0_3_0_has_served_keep_what_programs_may_have_adapted_to(world, tmp_path):
     with start(tmp_path, SECOND) as (node,):
         old = Apis(node, world, "old")
-        restart(node, PREVIOUS)
+        restart(node, THIRD)
         # Until 0.3.0 changes something, the data is that of 0.2.0.
         found = check(node, status=3)
         assert found["client-certificates"] == {old.http.id} < found["behavior-changes"]
@@ -257,7 +257,7 @@ def test_apis_that_0_3_0_has_served_keep_what_programs_may_have_adapted_to(world
         assert check(node, "--if-older", status=0) == {}
 
 
-@needs_previous
+@needs_third
 def test_a_member_of_0_3_0_or_a_tag_decides_where_the_data_does_not(tmp_path):
     with nodes(tmp_path, 2, lambda _: {"binary": SECOND}) as both:
         plain, tagged = HttpApi(both), HttpApi(both)
@@ -265,7 +265,7 @@ def test_a_member_of_0_3_0_or_a_tag_decides_where_the_data_does_not(tmp_path):
             api.route("$default", url("http://127.0.0.1:1"))
         arn = f"arn:aws:apigateway:us-east-1::/apis/{tagged.id}"
         tagged.client.tag_resource(ResourceArn=arn, Tags={TAG: "0.3"})
-        for node, binary in [(both[1], PREVIOUS), (both[0], PREVIOUS), (both[1], BINARY)]:
+        for node, binary in [(both[1], THIRD), (both[0], THIRD), (both[1], BINARY)]:
             restart(node, binary)
         stages = lambda api: signed(
             f"{both[1].admin}/_turnpike/behavior/{api.id}", service="apigateway"
@@ -401,7 +401,7 @@ def test_a_backup_without_secrets_is_restored_with_another_cluster_secret(world,
 
 @pytest.mark.parametrize(
     ("binary", "release"),
-    [(SECOND, "0.2.0"), pytest.param(PREVIOUS, "0.3.0", marks=needs_previous)],
+    [(SECOND, "0.2.0"), pytest.param(THIRD, "0.3.0", marks=needs_third)],
 )
 def test_the_status_shows_the_progress_of_an_upgrade(tmp_path, binary, release):
     with nodes(tmp_path, 2, lambda number: {"binary": binary if number == 2 else BINARY}) as both:

@@ -12,6 +12,7 @@ CHART = pathlib.Path(__file__).parents[3] / "helm"
 RELEASED_CHARTS = {
     "0.2.0": CHART.parent / "tests/released/71f42e1/chart.tgz",
     "0.3.0": CHART.parent / "tests/released/126afe7/chart.tgz",
+    "0.4.0": CHART.parent / "tests/released/b34ef75/chart.tgz",
 }
 LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 needs_helm = pytest.mark.skipif(

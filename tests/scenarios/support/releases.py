@@ -20,11 +20,14 @@ def release(tool: str, variable: str) -> tuple[str, pytest.MarkDecorator]:
 FIRST, needs_first = release("first-release", "TURNPIKE_FIRST_BINARY")
 # 0.2.0, which lacks web ACLs, portals, layers and more. Today's nodes must notice such a member.
 SECOND, needs_second = release("second-release", "TURNPIKE_SECOND_BINARY")
+# 0.3.0, which lacks behavior versions, gRPC, managed rules and more.
+THIRD, needs_third = release("third-release", "TURNPIKE_THIRD_BINARY")
 # The latest release. Its nodes must work in one cluster with today's.
 PREVIOUS, needs_previous = release("previous-release", "TURNPIKE_PREVIOUS_BINARY")
-PREVIOUS_VERSION = "0.3.0"
-# The parameters of a scenario that runs with each of the last two releases.
+PREVIOUS_VERSION = "0.4.0"
+# The parameters of a scenario that runs with each of the last three releases.
 RECENT = [
     pytest.param(SECOND, id="0.2.0", marks=needs_second),
+    pytest.param(THIRD, id="0.3.0", marks=needs_third),
     pytest.param(PREVIOUS, id="previous release", marks=needs_previous),
 ]

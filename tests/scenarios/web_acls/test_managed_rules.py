@@ -25,7 +25,7 @@ from conftest import AS_AT_AWS, BINARY, fetch, nodes, refused, serve
 from http_apis import url
 from identities import statement, user
 from migrations import migrate
-from releases import PREVIOUS, needs_previous
+from releases import THIRD, needs_third
 
 INJECTION = "?id=1%27%20or%201=1--"
 SQL = "sql/SQLi_QUERYARGUMENTS"
@@ -117,7 +117,7 @@ def test_what_only_aws_rejects_gets_a_warning(tmp_path, one):
 
 
 def storing(_):
-    return {"binary": PREVIOUS, "environment": {"TURNPIKE_WEB_ACL_UNSUPPORTED": "store"}}
+    return {"binary": THIRD, "environment": {"TURNPIKE_WEB_ACL_UNSUPPORTED": "store"}}
 
 
 def restart(node, binary=BINARY):
@@ -126,7 +126,7 @@ def restart(node, binary=BINARY):
     node.start().wait_ready()
 
 
-@needs_previous
+@needs_third
 def test_a_rollback_does_not_enforce_rules_that_only_counted(tmp_path):
     old = {"sql": (managed("SQLi"), AS_IS), "rust": (matching("Body", "ab++"), BLOCK)}
     template = lambda rules, **more: {"Resources": {"Acl": stacks.web_acl(*listed(rules)), **more}}
@@ -138,7 +138,7 @@ def test_a_rollback_does_not_enforce_rules_that_only_counted(tmp_path):
             assert "the rule sql only counts" in str(doctor(node))
 
 
-@needs_previous
+@needs_third
 def test_an_upgrade_changes_nothing_until_the_web_acl_is_updated(tmp_path, backend):
     rules = {"sql": (managed("SQLi"), AS_IS), "shell": (matching("QueryString", "[;&&|]"), BLOCK)}
 
@@ -165,7 +165,7 @@ def test_an_upgrade_changes_nothing_until_the_web_acl_is_updated(tmp_path, backe
             assert result.findings("had Rust's syntax")
         update(both[1], acl, rules)
         assert statuses() == {403} and "ok web ACLs: all rules are enforced" in doctor(both[0])
-        restart(both[1], PREVIOUS)
+        restart(both[1], THIRD)
         assert "node 2 runs a release before 0.4.0" in str(doctor(both[0]))
         both[1].client("wafv2").tag_resource(
             ResourceARN=acl["ARN"], Tags=[{"Key": "a", "Value": ""}]

@@ -14,7 +14,7 @@ import sockets
 import websocket
 from conftest import BINARY, eventually, nodes, refused
 from networks import healed
-from releases import PREVIOUS, needs_previous
+from releases import THIRD, needs_third
 from resumable import MODULES, PROTOCOL, Crowd, Raw, balancer, make, needs_clients, tag
 from sockets import DISCONNECTED, JOIN, ME, Told, broadcast, http_proxy, management, mock, recorded
 
@@ -161,9 +161,9 @@ def test_a_restored_cluster_does_not_wait_for_the_nodes_of_its_backup(trio, tmp_
         assert Raw(node, api).request(1, data={"action": "me"}) is None
 
 
-@needs_previous
+@needs_third
 def test_no_connection_is_resumable_while_an_earlier_release_runs(tmp_path):
-    with nodes(tmp_path, 3, lambda _: {"binary": PREVIOUS}) as started:
+    with nodes(tmp_path, 3, lambda _: {"binary": THIRD}) as started:
         tagged, untagged = make(started[0], {"me": ME}), sockets.make(started[0], {"me": ME})
         for node in started:
             node.stop()
