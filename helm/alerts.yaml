@@ -127,6 +127,16 @@ groups:
           summary: "Nodes in {{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.job }} cannot acquire quota leases and are rejecting requests that have a quota"
           runbook: docs/alerts.md#turnpikequotaleasesstarve
           runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikequotaleasesstarve'
+      - alert: TurnpikeClusterRejectsCallers
+        # A lost member causes such rejections for about ten seconds, which needs no operator.
+        expr: |
+          sum by (namespace, job, api, stage) (rate(turnpike_gateway_responses_total{type="CLUSTER_UNAVAILABLE"}[2m])) > 0
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: "Requests to {{ $labels.api }}/{{ $labels.stage }} are rejected within their limits, because cluster members are unreachable"
+          runbook: docs/alerts.md#turnpikeclusterrejectscallers
+          runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikeclusterrejectscallers'
       - alert: TurnpikeNodeRestarts
         # Other programs export the process metrics too.
         expr: |

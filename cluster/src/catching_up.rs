@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use crate::network::Introduction;
 use crate::node::{Inner, Progress};
 use crate::read::{self, ReadError};
-use crate::tasks;
+use crate::{announcements, tasks};
 
 /// Maximum wait for members before 0.4.0 to reach this node. They depend on DNS, and Kubernetes
 /// caches its records for up to 30 seconds.
@@ -23,6 +23,7 @@ pub(crate) async fn wait(inner: Arc<Inner>) -> Result<bool, ReadError> {
     let mut has_caught_up = attempt(&inner).await?;
     if has_caught_up {
         wait_for_earlier_releases(&inner).await;
+        announcements::record_own(&inner).await;
         // Commits have not waited for this node so far.
         *inner.progress.lock() = Progress::CaughtUp;
         has_caught_up = attempt(&inner).await?;

@@ -1,5 +1,5 @@
-//! The time of day, for the validity of certificates and join tokens. All other code in this crate
-//! measures durations only.
+//! The time of day, for the validity of certificates and join tokens, and for the record of a stop.
+//! All other code in this crate measures durations only.
 
 use std::fmt;
 use std::sync::Arc;

@@ -8,6 +8,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use tokio::sync::oneshot;
 
+use crate::announcements;
 use crate::catching_up;
 use crate::clock::Clock;
 use crate::feed::Watch;
@@ -19,9 +20,11 @@ use crate::membership::{self, MemberStatus, MembershipError};
 use crate::metrics::{self, Metrics};
 use crate::network::MembershipChange;
 use crate::node::Inner;
+use crate::probes;
 use crate::proposal::{self, Failure};
 use crate::raft::{Command, Outcome};
 use crate::read::ReadError;
+use crate::roster::{self, MemberState, Roster};
 use crate::settled::{self, Settled};
 use crate::token::{JoinToken, JoinTokenError};
 use crate::transaction::{Committed, Condition, RESTORE_MARKER, TransactError, Transaction};
@@ -274,7 +277,31 @@ impl Cluster {
         })
     }
 
-    /// The ids of all members, in order, as far as this node knows. No other node is asked.
+    /// The state and the release of each member. No other node is asked.
+    pub fn roster(&self) -> Roster {
+        roster::roster(&self.inner)
+    }
+
+    /// One member's state in the [roster](Self::roster); `None` if there is no such member.
+    pub fn state_of(&self, node: NodeId) -> Option<MemberState> {
+        self.inner.address_of(node).map(|_| roster::state_of(&self.inner, node))
+    }
+
+    /// Whether a node is no member, has stopped cleanly, or has been silent for at least `grace`.
+    pub fn is_down_for(&self, node: NodeId, grace: Duration) -> bool {
+        self.state_of(node).is_none_or(|state| state.is_down_for(grace))
+    }
+
+    /// Asks the members that are up for their releases, if the [roster](Self::roster) lacks them.
+    /// That is the case only shortly after a member has joined, or this node has started.
+    pub fn identify_members(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let inner = Arc::clone(&self.inner);
+            self.inner.run(async move { probes::identify(&inner).await }).await;
+        })
+    }
+
+    /// The ids of all members, in order, including those that are down. No other node is asked.
     pub fn member_ids(&self) -> Vec<NodeId> {
         self.inner.member_ids()
     }
@@ -355,6 +382,17 @@ impl Cluster {
         let mut news = self.inner.removed.subscribe();
         // The sender lives as long as this handle.
         let _ = news.wait_for(|removed| *removed).await;
+    }
+
+    /// Records that this node has finished its work and has nothing left to report. The other nodes
+    /// then count it as [stopped](MemberState::Stopped). Call [`Cluster::stop`] next.
+    ///
+    /// Returns whether the stop is recorded. That needs a majority, another member, and
+    /// [`Tuning::keeps_member_records`](crate::Tuning).
+    pub fn announce_stop(&self) -> BoxFuture<'_, bool> {
+        let inner = Arc::clone(&self.inner);
+        let announced = self.inner.run(async move { announcements::announce_stop(&inner).await });
+        Box::pin(async { announced.await.unwrap_or_default() })
     }
 
     /// Stops this node; the other nodes go on. Calls on remaining clones return `Stopped` errors.

@@ -92,6 +92,10 @@ pub struct Tuning {
     /// Whether the application calls [`Cluster::handlers_registered`](crate::Cluster::handlers_registered).
     /// Until then, a missing handler does not make other members take this node for an earlier release.
     pub awaits_handlers: bool,
+    /// Whether the node records its starts and [stops](crate::Cluster::announce_stop), and the
+    /// releases of members, in documents under `cluster/members/`. Messages and waits then skip the
+    /// members that are known to be down.
+    pub keeps_member_records: bool,
 }
 
 /// Timeouts and intervals on a local network. Each timeout is extended by four times the measured

@@ -31,7 +31,7 @@ pub struct Health {
     pub sync: Option<Duration>,
     /// Whether this node has started without a majority, reaches one now, and has not caught up yet.
     pub is_behind: bool,
-    /// If this node is its cluster's only member: a node of another cluster with the same secret
+    /// If this node is its cluster's only voter: a node of another cluster with the same secret
     /// that expects a member at this address. This node may have lost that member's data.
     pub expected_by: Option<IpAddr>,
 }
@@ -54,7 +54,7 @@ pub(crate) fn health(inner: &Inner) -> Health {
 
 fn expected_by(inner: &Inner) -> Option<IpAddr> {
     let caller = inner.handlers.outsiders.with_secret.recent()?;
-    (inner.member_ids() == [inner.id()]).then_some(caller)
+    (inner.voters() == [inner.id()].into()).then_some(caller)
 }
 
 /// For how long changes have been waiting on this node without a commit, if that is too long.

@@ -4,7 +4,8 @@
 //! [`Cluster`] is the entry point. A [`Transaction`] checks conditions and changes documents, all
 //! or nothing, on every node in the same order. [`Cluster::read`] reads this node's copy;
 //! [`Cluster::fresh`] makes that read linearizable. [`Cluster::watch`] follows the changes, and
-//! [`Cluster::settled`] waits for the other nodes. [`Cluster::send`] carries typed messages,
+//! [`Cluster::settled`] waits for the other nodes. [`Cluster::roster`] shows which members are
+//! serving, and [`Cluster::send`] carries typed messages to them.
 //! [`Cluster::keep_blob`] stores what is too large for a document, and [`Cluster::backup`] and
 //! [`Cluster::restore`] export all documents and blobs and import them again.
 //! [`Cluster::fork`] makes a private copy on which transactions can be tried.
@@ -17,6 +18,7 @@
 pub mod backup;
 
 mod admission;
+mod announcements;
 mod blobs;
 mod catching_up;
 mod cluster;
@@ -34,17 +36,20 @@ mod leaving;
 mod level;
 #[cfg(feature = "test-util")]
 mod lone_node;
+mod member_records;
 mod membership;
 mod messages;
 mod metrics;
 mod probes;
 mod proposal;
 mod read;
+mod release;
 mod removal_check;
 mod repair;
 mod replacement;
 #[cfg(feature = "test-util")]
 mod replica;
+mod roster;
 mod rotation;
 mod rpc_handlers;
 mod secret;
@@ -94,9 +99,11 @@ pub use messages::Replies;
 pub use metrics::{Metrics, Presence, Role};
 pub use network::{Message, SendError};
 pub use read::ReadError;
+pub use release::ReleaseNumber;
 pub use repair::{RepairError, Repaired, repair};
 #[cfg(feature = "test-util")]
 pub use replica::Replica;
+pub use roster::{MemberState, Roster, RosterEntry};
 pub use rotation::{HeldSecrets, SecretState, WrongSecret};
 pub use secret::{Secret, SecretError};
 pub use settled::Settled;

@@ -19,7 +19,7 @@ use crate::node::Inner;
 use crate::proposal::{self, Failure};
 use crate::raft::{Command, Member, Outcome};
 use crate::tasks;
-use crate::{Index, NodeId, leadership, read, replacement, upgrade};
+use crate::{Index, NodeId, announcements, leadership, read, replacement, roster, upgrade};
 
 /// Interval between checks for an unfinished joint change.
 const JOINT_INTERVAL: Duration = Duration::from_millis(500);
@@ -132,6 +132,9 @@ pub(crate) async fn statuses(inner: &Arc<Inner>) -> Vec<MemberStatus> {
             let strong = Arc::clone(inner);
             let address = member.address.clone();
             let telling = tasks::spawn(async move {
+                if roster::address_if_up(&strong, id).is_err() {
+                    return (None, None);
+                }
                 tokio::join!(
                     applied_by(&strong, id, &address),
                     upgrade::level_of(&strong, id, &address)
@@ -443,6 +446,8 @@ pub(crate) async fn admit(
                 remove(inner, replaced).await?;
             }
             write(inner, ChangeMembers::AddNodes([(*node, member)].into())).await?;
+            // A node without peers has no record yet.
+            announcements::record_own(inner).await;
         }
     }
     Ok(Joined { cluster: inner.cluster_id() })

@@ -5,14 +5,15 @@ use std::time::Duration;
 
 use futures_util::future::{BoxFuture, join_all, ready};
 
-use crate::NodeId;
 use crate::cluster::Cluster;
 use crate::network::{Message, SendError, To, decode, encode};
+use crate::{NodeId, roster};
 
 /// An encoded reply that has not arrived yet. Only the encoding is compiled for each message type.
 type Pending<'a> = BoxFuture<'a, Result<Vec<u8>, SendError>>;
 
-/// The result of a query. Each member that was asked is in one of the lists.
+/// The result of a query. Each member that was asked is in one of the lists, unless it has stopped
+/// cleanly.
 #[derive(Debug)]
 pub struct Replies<R> {
     /// The members that have replied, with their replies.
@@ -77,7 +78,8 @@ impl Cluster {
     }
 
     /// Sends a message to a member and waits for the reply. `within` is the timeout on a local
-    /// network: it is extended for a slow link, and while a large message is being transferred.
+    /// network: it is extended for a slow link, and while a large message is being transferred. With
+    /// [`Tuning::keeps_member_records`](crate::Tuning), a member that is down fails at once.
     pub async fn send<M: Message + Sync>(
         &self,
         to: NodeId,
@@ -94,8 +96,8 @@ impl Cluster {
         message: &M,
         within: Duration,
     ) -> Replies<M::Reply> {
-        gather(members, message, &|node, payload| self.send_encoded(node, M::NAME, payload, within))
-            .await
+        let send = |node, payload| self.send_encoded(node, M::NAME, payload, within);
+        self.without_stopped(gather(members, message, &send).await)
     }
 
     /// Asks all members. This node's handler is called directly, without a timeout.
@@ -124,7 +126,13 @@ impl Cluster {
                 self.send_encoded(node, M::NAME, payload, within)
             }
         };
-        gather(&self.member_ids(), message, &send).await
+        self.without_stopped(gather(&self.member_ids(), message, &send).await)
+    }
+
+    /// Removes the gaps of stopped members. A member may have stopped during the query.
+    fn without_stopped<R>(&self, mut replies: Replies<R>) -> Replies<R> {
+        replies.gaps.retain(|(node, _)| !roster::state_of(&self.inner, *node).is_stopped());
+        replies
     }
 
     fn answer_here(&self, name: &'static str, payload: Vec<u8>) -> Pending<'_> {
@@ -142,7 +150,7 @@ impl Cluster {
     ) -> Pending<'_> {
         Box::pin(async move {
             let inner = Arc::clone(&self.inner);
-            let address = inner.address_of(to).ok_or(SendError::UnknownNode(to))?;
+            let address = roster::address_if_up(&inner, to)?;
             let broken = SendError::Broken(address.clone());
             let sent = self.inner.run(async move {
                 inner.peers.send_encoded(To::node(to, &address), name, payload, within).await

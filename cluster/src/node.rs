@@ -24,8 +24,12 @@ use crate::disk::Disk;
 use crate::feed::Feed;
 use crate::identity::Identity;
 use crate::level::Level;
-use crate::network::{Deadline, Handlers, Location, Network, Peers, Proposed, Report};
+use crate::member_records::KnownMembers;
+use crate::network::{
+    Deadline, Handlers, Location, MemberProcess, Network, Peers, Proposed, Report,
+};
 use crate::raft::{Command, Member, Membership, Raft, Vote};
+use crate::release::ReleaseNumber;
 use crate::secrets::Secrets;
 use crate::state::State;
 use crate::state_lock::StateLock;
@@ -88,6 +92,16 @@ pub(crate) struct Inner {
     pub(crate) has_lost_leader: AtomicBool,
     /// Its random number tells apart two processes that run on copies of one data directory.
     pub(crate) location: Mutex<Location>,
+    /// This node's release, and the random number of its location.
+    pub(crate) process: MemberProcess,
+    /// The release that this node ran before it kept records of the members.
+    pub(crate) former_release: ReleaseNumber,
+    /// See [`Tuning::keeps_member_records`](crate::Tuning).
+    pub(crate) keeps_records: bool,
+    /// Taken after `state`, if both are needed.
+    pub(crate) known: Mutex<KnownMembers>,
+    /// When this node announced its stop, in seconds since 1970.
+    pub(crate) stopped_at: OnceLock<u64>,
     /// This node's release level.
     pub(crate) level: Level,
     /// The lowest release level among the members, as far as they have answered.
@@ -333,7 +347,7 @@ impl Inner {
     /// The other members that this node probes.
     pub(crate) fn probed_ids(&self) -> Vec<NodeId> {
         let (id, monitors, probes_all) = (self.id(), self.monitors(), self.probes_all());
-        let is_disputed = |node| self.peers.liveness.is_disputed(node, self.timing.liveness);
+        let is_disputed = |node| self.peers.liveness.is_disputed(node, self.recently());
         let mut members = self.member_ids();
         members.retain(|it| *it != id && (probes_all || monitors.contains(it) || is_disputed(*it)));
         members
@@ -341,7 +355,7 @@ impl Inner {
 
     /// A member's latest report, if that is recent.
     pub(crate) fn report_of(&self, node: NodeId) -> Option<Report> {
-        let recent = self.timing.liveness + self.allowance();
+        let recent = self.recently();
         match self.probed.lock().get(&node)? {
             Probed::Reported(arrived, report) => {
                 (arrived.elapsed() < recent).then(|| report.clone())
@@ -384,8 +398,13 @@ impl Inner {
         self.peers.timeouts.deadline(within)
     }
 
+    /// The time for which a sign of life counts.
+    pub(crate) fn recently(&self) -> Duration {
+        self.timing.liveness + self.allowance()
+    }
+
     pub(crate) fn is_live(&self, node: NodeId) -> bool {
-        self.silence(node) < self.timing.liveness + self.allowance()
+        self.silence(node) < self.recently()
     }
 
     /// How many of these nodes are live, this one included if it is among them.

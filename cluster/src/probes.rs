@@ -8,12 +8,16 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use tokio::time::Instant;
 
-use crate::network::{Introduction, Ping, Probe, Report, To};
+use crate::network::{
+    AskLevel, Introduction, MemberProcess, Ping, Probe, ProbeProcess, ProcessReport, Report,
+    SendError, To,
+};
 use crate::node::{Inner, Probed, Progress};
-use crate::tasks;
-use crate::{NodeId, health};
+use crate::release::ReleaseNumber;
+use crate::{NodeId, health, roster, tasks};
 
 /// Interval between probes of a member. Probes overlap, so the interval between responses does not
 /// depend on the round-trip time.
@@ -34,6 +38,7 @@ pub(crate) async fn run(inner: Weak<Inner>) {
         liveness.update(monitors.clone(), is_member);
         timeouts.retain(is_member);
         inner.probed.lock().retain(|node, _| is_member(*node));
+        inner.known.lock().retain(is_member);
 
         for node in inner.probed_ids().into_iter().filter(|node| !hides_from(&inner, *node)) {
             tasks::spawn(probe(Arc::clone(&inner), node));
@@ -68,35 +73,50 @@ fn voter_delay(inner: &Inner) -> Duration {
     delays.fold(own, Duration::max)
 }
 
+/// Probes the members whose release is not known yet, unless they are down.
+pub(crate) async fn identify(inner: &Arc<Inner>) {
+    let roster = roster::roster(inner);
+    let unknown = roster.members().iter().filter(|member| {
+        member.is_release_assumed && roster::address_if_up(inner, member.id).is_ok()
+    });
+    join_all(unknown.map(|member| probe(Arc::clone(inner), member.id))).await;
+}
+
+/// What a probe has found out.
+struct ProbeResult {
+    process: MemberProcess,
+    /// A node before 0.3.0 sends no report.
+    report: Option<Report>,
+    refusing: Vec<NodeId>,
+    round_trip: Duration,
+}
+
 async fn probe(inner: Arc<Inner>, node: NodeId) {
     let Some(address) = inner.address_of(node) else { return };
-    let (peers, to, sent) = (&inner.network.peers, To::node(node, &address), Instant::now());
-    let report = match peers.send(to, &Probe(), TIMEOUT).await {
-        Ok(Some(report)) => Some(report),
-        // A node before 0.3.0 takes only a ping as a sign of life.
-        Err(error) if error.is_unknown_message() => {
-            let (inner, address) = (Arc::clone(&inner), address.clone());
-            let ping =
-                async move { inner.peers.send(To::node(node, &address), &Ping(), TIMEOUT).await };
-            tasks::spawn(ping);
-            None
-        }
+    let (peers, revision) = (&inner.network.peers, roster::known(&inner, node).revision);
+    let found = match ask(&inner, To::node(node, &address)).await {
+        Ok(Some(found)) => found,
         Ok(None) => return,
         Err(error) => {
             if !inner.is_live(node) && !set_absent(&inner, node, true) {
-                let error = error.cause();
-                tracing::warn!(node, address, error, "a member has stopped responding");
+                if roster::state_of(&inner, node).is_stopped() {
+                    tracing::info!(node, address, "a member has stopped cleanly");
+                } else {
+                    let error = error.cause();
+                    tracing::warn!(node, address, error, "a member has stopped responding");
+                }
             }
             return;
         }
     };
-    peers.timeouts.add_round_trip(node, sent.elapsed());
+    inner.known.lock().probed(node, revision, found.process);
+    peers.timeouts.add_round_trip(node, found.round_trip);
     if set_absent(&inner, node, false) {
         tracing::info!(node, address, "a member is responding again");
     }
-    let probed = report.map_or(Probed::Legacy, |mut report| {
+    let probed = found.report.map_or(Probed::Legacy, |mut report| {
         if let Some(silent) = report.silent.take() {
-            peers.liveness.listed(node, silent);
+            peers.liveness.listed(node, silent, found.refusing);
         }
         if report.is_transferring && inner.leader().is_some_and(|(leader, _)| leader == node) {
             peers.timeouts.transferred();
@@ -104,6 +124,51 @@ async fn probe(inner: Arc<Inner>, node: NodeId) {
         Probed::Reported(Instant::now(), report)
     });
     inner.probed.lock().insert(node, probed);
+}
+
+/// Sends the latest kind of probe that a member knows. Returns `None` if the member is stopping.
+async fn ask(inner: &Inner, to: To<'_>) -> Result<Option<ProbeResult>, SendError> {
+    let sent = Instant::now();
+    match inner.network.peers.send(to, &ProbeProcess(inner.process), TIMEOUT).await {
+        Ok(response) => Ok(response.map(|ProcessReport { process, report, refusing }| {
+            ProbeResult { process, report: Some(report), refusing, round_trip: sent.elapsed() }
+        })),
+        Err(error) if error.is_unknown_message() => ask_earlier(inner, to, sent.elapsed()).await,
+        Err(error) => Err(error),
+    }
+}
+
+/// Probes a node before 0.5.0, whose release shows only in the messages that it knows.
+async fn ask_earlier(
+    inner: &Inner,
+    to: To<'_>,
+    round_trip: Duration,
+) -> Result<Option<ProbeResult>, SendError> {
+    let peers = &inner.network.peers;
+    let (report, level) =
+        tokio::join!(peers.send(to, &Probe(), TIMEOUT), peers.send(to, &AskLevel(), TIMEOUT));
+    let (report, level) = (unless_unknown(report)?, unless_unknown(level)?);
+    let minor = match (&report, level) {
+        (Some(None), _) => return Ok(None),
+        (_, None) => 1,
+        (None, Some(_)) => 2,
+        (Some(_), Some(..=2)) => 3,
+        (Some(_), Some(_)) => 4,
+    };
+    if report.is_none() {
+        // A node before 0.3.0 takes only a ping as a sign of life.
+        inner.peers.send(to, &Ping(), TIMEOUT).await?;
+    }
+    let process = MemberProcess { release: ReleaseNumber(0, minor, 0), run: None };
+    Ok(Some(ProbeResult { process, report: report.flatten(), refusing: Vec::new(), round_trip }))
+}
+
+/// The reply, or `None` if the receiver does not know the message.
+fn unless_unknown<R>(response: Result<R, SendError>) -> Result<Option<R>, SendError> {
+    match response {
+        Err(error) if error.is_unknown_message() => Ok(None),
+        response => response.map(Some),
+    }
 }
 
 /// Records whether a member's absence was logged, and returns the previous value.
@@ -119,8 +184,27 @@ fn set_absent(inner: &Inner, node: NodeId, is_absent: bool) -> bool {
 }
 
 /// Responds to another node's probe.
-pub(crate) fn report(inner: &Inner, from: NodeId) -> Report {
+pub(crate) fn respond(inner: &Inner, from: NodeId, process: MemberProcess) -> ProcessReport {
     inner.peers.liveness.heard(from);
+    let revision = roster::known(inner, from).revision;
+    inner.known.lock().probed(from, revision, process);
+    let report = report(inner);
+    let silent = report.silent.iter().flatten().map(|(node, _)| *node);
+    let refusing = silent.filter(|node| inner.peers.liveness.refuses_this_node(*node)).collect();
+    ProcessReport { process: inner.process, report, refusing }
+}
+
+/// Handles a ping, or the probe of a release before 0.5.0. If the sender is recorded as stopped, it
+/// may be back with such a release, so it is probed at once.
+pub(crate) fn heard(inner: &Arc<Inner>, from: NodeId) {
+    inner.peers.liveness.heard(from);
+    if roster::state_of(inner, from).is_stopped() {
+        tasks::spawn(probe(Arc::clone(inner), from));
+    }
+}
+
+/// This node's state, for the response to a probe.
+pub(crate) fn report(inner: &Inner) -> Report {
     let silent = inner.silent.lock().clone();
     Report {
         reaches_majority: inner.reaches_majority(inner.timing.liveness),

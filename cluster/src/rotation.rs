@@ -15,7 +15,7 @@ use crate::node::Inner;
 use crate::secrets::{RECORD, Record};
 use crate::transaction::{Condition, Transaction};
 use crate::view::View;
-use crate::{NodeId, disk, identity};
+use crate::{NodeId, disk, identity, roster};
 
 /// Timeout for a member's response.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -211,7 +211,7 @@ async fn ask(inner: &Inner, node: NodeId) -> Result<SecretIds, SendError> {
     if node == inner.id() {
         return Ok(report(inner));
     }
-    let address = inner.address_of(node).ok_or(SendError::UnknownNode(node))?;
+    let address = roster::address_if_up(inner, node)?;
     inner.peers.send(To::node(node, &address), &AskSecrets(), TIMEOUT).await
 }
 

@@ -10,8 +10,8 @@ use crate::clock::Clock;
 use crate::network::{
     Allot, Append, AskAcknowledged, AskLevel, AskMajority, AskPiece, AskRoom, AskRun, AskSecrets,
     AskStanding, ChangeMembership, Elect, HaveBlob, Heartbeat, Here, InstallSnapshot, Join, LetGo,
-    MarkEphemeral, Message, Observe, Ping, PreVote, Probe, Propose, Proposed, ReadIndex, Redeem,
-    Refused, RequestVote, Settle, Tell, Told,
+    MarkEphemeral, Message, Observe, Ping, PreVote, Probe, ProbeProcess, Propose, Proposed,
+    ReadIndex, Redeem, Refused, RequestVote, Settle, Tell, Told,
 };
 use crate::node::Inner;
 use crate::{
@@ -112,13 +112,13 @@ fn log(inner: &Arc<Inner>) {
 
 /// Admission, membership changes, release levels, and whether a member is live.
 fn members(inner: &Arc<Inner>) {
-    on(
-        inner,
-        Default::default,
-        |inner, from, Ping()| async move { inner.peers.liveness.heard(from) },
-    );
+    on(inner, Default::default, |inner, from, Ping()| async move { probes::heard(&inner, from) });
     on(inner, Default::default, |inner, from, Probe()| async move {
-        Some(probes::report(&inner, from))
+        probes::heard(&inner, from);
+        Some(probes::report(&inner))
+    });
+    on(inner, Default::default, |inner, from, ProbeProcess(process)| async move {
+        Some(probes::respond(&inner, from, process))
     });
     let level = inner.level;
     inner.handlers.set(move |_, AskLevel()| async move { level });

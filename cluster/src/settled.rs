@@ -9,8 +9,7 @@ use tokio::time::Instant;
 use crate::network::{Settle, To};
 use crate::node::{Inner, Progress};
 use crate::raft::Member;
-use crate::tasks;
-use crate::{Index, NodeId};
+use crate::{Index, NodeId, roster, tasks};
 
 /// Maximum time by which a member's transfer extends the wait for it. Clients commonly give up after
 /// a minute, and then repeat their call.
@@ -21,7 +20,7 @@ const MAX_EXTENSION: Duration = Duration::from_secs(40);
 pub struct Settled {
     /// Live members that did not process it in time.
     pub lagging: Vec<NodeId>,
-    /// Members that do not answer.
+    /// Members that do not respond, and have not stopped cleanly.
     pub absent: Vec<NodeId>,
 }
 
@@ -42,6 +41,7 @@ pub(crate) async fn settled(inner: &Arc<Inner>, index: Index, within: Duration) 
         match task.await.unwrap_or(Answer::Absent) {
             Answer::There => {}
             Answer::Lagging => settled.lagging.push(node),
+            Answer::Absent if roster::state_of(inner, node).is_stopped() => {}
             Answer::Absent => settled.absent.push(node),
         }
     }
@@ -87,6 +87,9 @@ async fn ask_settled(
     let started = Instant::now();
     let mut restarted = started;
     loop {
+        if roster::address_if_up(&inner, node).is_err() {
+            return Answer::Absent;
+        }
         if inner.report_of(node).is_some_and(|report| report.is_transferring) {
             restarted = Instant::now().min(started + MAX_EXTENSION);
         }

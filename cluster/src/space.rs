@@ -17,6 +17,7 @@ use tokio::time::Instant;
 use crate::NodeId;
 use crate::disk::Disk;
 use crate::leadership;
+use crate::member_records::MEMBER_RECORDS;
 use crate::network::{AskRoom, To};
 use crate::node::Inner;
 use crate::raft::Command;
@@ -70,8 +71,10 @@ fn is_exempt(inner: &Inner, command: &Command) -> bool {
     else {
         return false;
     };
-    let mut changes = transaction.changes.iter();
-    changes.all(|change| exempt.iter().any(|beginning| change.key().starts_with(beginning)))
+    let is_exempt = |key: &str| {
+        key.starts_with(MEMBER_RECORDS) || exempt.iter().any(|start| key.starts_with(start))
+    };
+    transaction.changes.iter().all(|change| is_exempt(change.key()))
 }
 
 /// Checks whether this node has space for a file, beside its reserve.

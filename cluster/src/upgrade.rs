@@ -16,6 +16,7 @@ use crate::network::{AskLevel, Refused, To};
 use crate::node::Inner;
 use crate::proposal;
 use crate::raft::Command;
+use crate::roster;
 
 /// Interval between two questions to each member.
 const INTERVAL: Duration = Duration::from_secs(2);
@@ -87,8 +88,8 @@ async fn lowest(inner: &Arc<Inner>) -> Level {
 
 /// Asks each member for its level.
 async fn levels(inner: &Inner) -> Vec<Option<Level>> {
-    let members = inner.members();
-    join_all(members.iter().map(|(node, member)| level_of(inner, *node, &member.address))).await
+    let ask = async |node| level_of(inner, node, &roster::address_if_up(inner, node).ok()?).await;
+    join_all(inner.member_ids().into_iter().map(ask)).await
 }
 
 /// The lowest level that the monitors have found among the members.

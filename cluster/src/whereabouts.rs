@@ -12,10 +12,12 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use crate::disk::Disk;
 use crate::network::{
     Addresses, AskRun, Here, Introduction, Location, To, Whereabouts, is_host_name, reachable,
 };
 use crate::node::Inner;
+use crate::release::ReleaseNumber;
 use crate::tasks;
 use crate::{NodeId, disk};
 
@@ -57,6 +59,15 @@ pub(crate) async fn run(inner: Weak<Inner>, seeds: Vec<String>) {
     }
 }
 
+/// The latest release before 0.5.0 that a member with this disk can have run together with others.
+/// Release 0.4.0 introduced the file of addresses.
+pub(crate) fn former_release(disk: &dyn Disk, was_member: bool) -> ReleaseNumber {
+    match disk.open(FILE) {
+        Ok(None) if was_member => ReleaseNumber(0, 3, 0),
+        Ok(_) | Err(_) => ReleaseNumber::PRECEDES_RECORDS,
+    }
+}
+
 async fn store(inner: &Inner, addresses: Addresses) {
     let target = Arc::clone(&inner.disk);
     let written = disk::work(&*inner.disk, move || disk::write(&*target, FILE, &addresses)).await;
@@ -84,7 +95,7 @@ async fn find_ip_address(inner: &Inner, seeds: &[String]) {
 /// Starts the announcements of one round.
 fn announce(inner: &Arc<Inner>, seeds: &[String], round: usize) {
     let (book, liveness) = (&inner.peers.book, &inner.peers.liveness);
-    let recently = inner.timing.liveness + inner.allowance();
+    let recently = inner.recently();
     let (responding, missing): (Vec<_>, Vec<_>) =
         inner.probed_ids().into_iter().partition(|node| liveness.responds(*node));
     let is_unaware = |node: &NodeId| {

@@ -33,7 +33,8 @@ pub(super) fn tell(cluster: &Cluster, clock: &Clock) {
 
 /// How far the other members' clocks are ahead of this node's; null for one that does not answer.
 pub(super) async fn compare(cluster: &Cluster, clock: &Clock) -> Answer {
-    let asked = cluster.other_ids().into_iter().map(|node| async move {
+    let others = cluster.roster().expected_ids().into_iter().filter(|node| *node != cluster.id());
+    let asked = others.map(|node| async move {
         let before = milliseconds(clock);
         let theirs = cluster.send(node, AskTime, TIMEOUT).await.ok();
         // The other clock is taken to have been read halfway between call and answer.

@@ -306,6 +306,7 @@ impl Config {
         tuning.bootstrap_wait = options.bootstrap_wait;
         tuning.may_bootstrap = options.may_bootstrap;
         tuning.awaits_handlers = true;
+        tuning.keeps_member_records = true;
         tuning.on_disk = Some(turnpike_catalog::keys::is_kept_on_disk);
         if self.functions.as_ref().is_some_and(|it| it.isolation.mode != isolation::Mode::Off) {
             tuning.rejects = Some(isolation::is_from_function);

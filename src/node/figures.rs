@@ -9,7 +9,7 @@ use actix_web::{HttpRequest, HttpResponse};
 use futures_util::stream;
 use rustix::process::{Resource, getrlimit};
 use turnpike_catalog::{Catalog, keys};
-use turnpike_cluster::{Cluster, Metrics, Role};
+use turnpike_cluster::{Cluster, Metrics, Role, RosterEntry};
 
 use super::backend_metrics;
 use turnpike_events::mapping::Mapping;
@@ -156,12 +156,18 @@ pub(super) fn record(cluster: &Cluster) {
     for (node, time) in health.round_trips {
         metrics::gauge_with_label(metrics::ROUND_TRIP, node.to_string()).set(time.as_secs_f64());
     }
-    for (kind, presence) in [("voter", figures.voters), ("learner", figures.learners)] {
+    let roster = cluster.roster();
+    let stopped = roster.members().iter().filter(|member| member.state.is_stopped());
+    let (voters, learners): (Vec<&RosterEntry>, _) = stopped.partition(|member| member.is_voter);
+    for (kind, presence, stopped) in
+        [("voter", figures.voters, voters), ("learner", figures.learners, learners)]
+    {
         let set = |metric, count: usize| {
             metrics::gauge_with_label(metric, kind.to_owned()).set(count as f64);
         };
         set(metrics::MEMBERS, presence.members);
         set(metrics::LIVE_MEMBERS, presence.live);
+        set(metrics::STOPPED_MEMBERS, stopped.len());
     }
     let role = role(figures);
     for name in ["leader", "follower", "candidate", "learner"] {

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use actix_web::HttpResponse;
 use serde_json::{Value, json};
-use turnpike_catalog::{Catalog, keys};
-use turnpike_cluster::{Cluster, Health, MemberStatus, NodeId};
-use turnpike_upgrade::members::Report;
+use turnpike_cluster::{Cluster, Health, MemberStatus, NodeId, Roster};
+
+use super::reports::Report;
 
 /// The response of `/health/live`.
 pub(super) fn live() -> HttpResponse {
@@ -16,16 +16,11 @@ pub(super) fn live() -> HttpResponse {
 
 /// The response of `/health/ready`. A node that cannot commit still serves APIs, so it stays ready
 /// and reports the problem in the body.
-pub(super) fn ready(is_in_service: bool, cluster: &Cluster, catalog: &Catalog) -> HttpResponse {
+pub(super) fn ready(is_in_service: bool, cluster: &Cluster) -> HttpResponse {
     let health = cluster.health();
-    // A node with APIs of its own may be a separate cluster on purpose.
-    let has_apis = || {
-        catalog
-            .read(|it| it.has_at_least(&keys::rest_apis(), 1) || it.has_at_least(&keys::apis(), 1))
-    };
     let (mut response, status) = if !is_in_service {
         (HttpResponse::ServiceUnavailable(), "starting, drained or stopping")
-    } else if health.is_behind || health.expected_by.is_some() && !has_apis() {
+    } else if health.is_behind || health.expected_by.is_some() {
         (HttpResponse::ServiceUnavailable(), "without the cluster's current data")
     } else {
         (HttpResponse::Ok(), "ok")
@@ -49,15 +44,17 @@ pub(super) fn summary(health: &Health) -> Value {
     })
 }
 
-/// The field `members` of the cluster's status, with each member's round-trip time and report.
+/// The field `members` of the cluster's status, with each member's state, round-trip time and report.
 pub(super) fn members(
     members: &[MemberStatus],
+    roster: &Roster,
     health: &Health,
     reports: &BTreeMap<NodeId, Report>,
 ) -> Vec<Value> {
     let with_round_trip = |member: &MemberStatus| {
         let measured = health.round_trips.iter().find(|(node, _)| *node == member.id);
         let mut value = json!(member);
+        value["state"] = json!(roster.get(member.id).map(|entry| entry.state.as_str()));
         value["roundTripMilliseconds"] = json!(measured.map(|(_, time)| milliseconds(*time)));
         if let Value::Object(report) = json!(reports.get(&member.id).cloned().unwrap_or_default()) {
             report.into_iter().for_each(|(name, figure)| value[name] = figure);

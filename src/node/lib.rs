@@ -284,7 +284,7 @@ impl Node {
         // Those whose `$connect` has agreed since.
         self.shared.registry.drain(Duration::ZERO).await;
         self.disconnects.stop().await;
-        self.shared.plans.close().await;
+        let has_reported = self.shared.plans.close().await;
         events.await;
         if let Some(functions) = self.shared.reach.lambda.functions() {
             functions.stop().await;
@@ -297,6 +297,11 @@ impl Node {
             ended = self.shared.departure.complete(&self.cluster).await;
             // Who has asked for it is still to be answered.
             self.servers.stop_others().await;
+        }
+        let is_member = !leaves || ended.is_err();
+        // A node that still has usage to record counts as silent, so that reports say what they lack.
+        if is_member && has_reported {
+            self.cluster.announce_stop().await;
         }
         self.cluster.stop().await;
         ended

@@ -8,7 +8,6 @@ use std::time::Duration;
 use tokio::time::sleep;
 use turnpike_cluster::backup::{self, FrameError, Scratch};
 
-use super::reports;
 use turnpike_catalog::{Catalog, Edit, Error, keys};
 use turnpike_model::rest::behavior::Origins;
 use turnpike_observe::job_failed;
@@ -27,8 +26,11 @@ pub(super) async fn start(catalog: &Catalog) {
         return;
     }
     if evidence.origins().is_some_and(|origins| origins.skipped_0_3) {
-        for report in reports::of_others(catalog.cluster(), &[]).await.into_values() {
-            evidence.served_by(Release::of(&report.release.unwrap_or_default()));
+        catalog.cluster().identify_members().await;
+        for member in
+            catalog.cluster().roster().members().iter().filter(|it| !it.is_release_assumed)
+        {
+            evidence.served_by(Release::of(&member.release.to_string()));
         }
     }
     let Some(origins) = evidence.origins() else { return };

@@ -2,13 +2,42 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
-use turnpike_cluster::{Cluster, MemberStatus, NodeId};
+use serde::{Deserialize, Serialize};
+use turnpike_cluster::{Cluster, Message, NodeId};
 
 use turnpike_observe::process;
-use turnpike_services::wafv2::outdated_nodes;
-use turnpike_upgrade::members::{self, AskReport, Report};
+
+/// Timeout for a member's report.
+const TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Asks a member for its [`Report`]. Nodes before 0.4.0 do not know this message.
+#[derive(Serialize, Deserialize)]
+struct AskReport;
+
+impl Message for AskReport {
+    const NAME: &'static str = "report";
+    type Reply = Report;
+}
+
+/// A member's own status. A value that it cannot measure is `None`.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Report {
+    /// The version of its binary.
+    release: Option<String>,
+    /// The time since its start.
+    uptime_seconds: Option<u64>,
+    /// Its resident memory.
+    memory_bytes: Option<u64>,
+    /// The memory of its machine or its control group.
+    memory_limit_bytes: Option<u64>,
+    /// The free space in the file system of its data directory.
+    disk_free_bytes: Option<u64>,
+    /// The size of that file system.
+    disk_bytes: Option<u64>,
+}
 
 /// Measures this node.
 #[derive(Clone)]
@@ -38,35 +67,21 @@ impl Reporter {
         }
     }
 
-    /// The reports of all members that respond.
-    pub(super) async fn all(
-        &self,
-        cluster: &Cluster,
-        members: &[MemberStatus],
-    ) -> BTreeMap<NodeId, Report> {
-        let mut all = of_others(cluster, members).await;
+    /// A report for each member. Of a member that is down, or has a release before 0.4.0, only the
+    /// release is known.
+    pub(super) async fn all(&self, cluster: &Cluster) -> BTreeMap<NodeId, Report> {
+        let others = cluster.other_ids();
+        let (replies, ()) = tokio::join!(
+            cluster.ask_each(&others, &AskReport, TIMEOUT),
+            cluster.identify_members()
+        );
+        let mut all = BTreeMap::new();
+        for member in cluster.roster().members().iter().filter(|it| !it.is_release_assumed) {
+            let release = Some(member.release.to_string());
+            all.insert(member.id, Report { release, ..Report::default() });
+        }
+        all.extend(replies.found);
         all.insert(cluster.id(), self.report());
         all
     }
-}
-
-/// The reports of the other members that respond. For a release before 0.4.0, the messages that the
-/// member knows reveal only the release. The levels in `members` distinguish 0.1.0 from 0.2.0.
-pub(super) async fn of_others(
-    cluster: &Cluster,
-    members: &[MemberStatus],
-) -> BTreeMap<NodeId, Report> {
-    let replies = members::reports(cluster).await;
-    let has_earlier = replies.values().any(Option::is_none);
-    let before_0_3 = if has_earlier { outdated_nodes(cluster).await } else { Vec::new() };
-    let earlier = |node: NodeId| {
-        let is_first = members.iter().any(|it| it.id == node && it.level == Some(1));
-        let release = match (is_first, before_0_3.contains(&node)) {
-            (true, _) => "0.1.0",
-            (false, true) => "0.2.0",
-            (false, false) => "0.3.0",
-        };
-        Report { release: Some(release.to_owned()), ..Report::default() }
-    };
-    replies.into_iter().map(|(node, it)| (node, it.unwrap_or_else(|| earlier(node)))).collect()
 }

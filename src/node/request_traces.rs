@@ -74,8 +74,10 @@ pub(super) async fn find(
         return Ok(Answer::json(200, found));
     }
     let mut replies: FuturesUnordered<_> = cluster
-        .other_ids()
+        .roster()
+        .expected_ids()
         .into_iter()
+        .filter(|node| *node != cluster.id())
         .map(|node| ask(node).map(move |reply| (node, reply)))
         .collect();
     let mut gaps = Vec::new();

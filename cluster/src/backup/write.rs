@@ -14,6 +14,7 @@ use crate::cluster::Cluster;
 use crate::documents::{Equals, Listing};
 use crate::frames::{self, Shared};
 use crate::level::SHARED_VALUES;
+use crate::member_records::MEMBER_RECORDS;
 use crate::read::ReadError;
 use crate::transaction::RESTORE_MARKER;
 
@@ -88,7 +89,10 @@ impl Cluster {
                     return Err(BackupError::Restoring);
                 }
                 // Documents are shared, not copied, so that the lock is held briefly.
-                let documents = view.state.documents().fork();
+                let mut documents = view.state.documents().fork();
+                for (key, _) in view.scan(MEMBER_RECORDS) {
+                    documents.remove(&key);
+                }
                 let header = Header {
                     cluster,
                     index: view.index(),

@@ -12,7 +12,7 @@ use crate::blob_store::{BlobError, BlobId, MAX_BLOB};
 use crate::disk;
 use crate::network::{AskPiece, HaveBlob, NO_TIMEOUT, PART_SIZE, Piece, To, Window};
 use crate::node::Inner;
-use crate::space;
+use crate::{roster, space};
 
 /// Size of the pieces in which blobs are sent, in bytes.
 const PIECE_SIZE: u64 = PART_SIZE as u64;
@@ -74,7 +74,8 @@ pub(super) async fn fetch_from_any(inner: &Arc<Inner>, id: BlobId) -> Result<(),
     members.sort_by_cached_key(|(node, _)| {
         (!inner.is_live(*node), inner.peers.timeouts.round_trip(*node).unwrap_or(Duration::MAX))
     });
-    for (node, member) in members.into_iter().filter(|(node, _)| *node != inner.id()) {
+    members.retain(|(node, _)| *node != inner.id() && roster::address_if_up(inner, *node).is_ok());
+    for (node, member) in members {
         if fetch(inner, To::node(node, &member.address), id).await.is_ok() {
             return Ok(());
         }

@@ -18,6 +18,7 @@ use super::{Addresses, Message};
 use crate::blob_store::BlobId;
 use crate::level::Level;
 use crate::raft::{Command, LogId, Outcome, RaftTypes, SnapshotMeta, Vote};
+use crate::release::ReleaseNumber;
 use crate::transaction::NoSpace;
 use crate::{Index, NodeId};
 
@@ -108,6 +109,11 @@ message!(
     /// Measures the round trip and asks for the receiver's state. Nodes before 0.3.0 do not know this
     /// message.
     Probe() = "probe" -> Option<Report>
+);
+message!(
+    /// Like [`Probe`], and both sides state which process they are. Nodes before 0.5.0 do not know
+    /// this message.
+    ProbeProcess(MemberProcess) = "probe/2" -> Option<ProcessReport>
 );
 message!(
     /// Asks for the receiver's release level. Nodes of level 1 don't know this message.
@@ -234,6 +240,23 @@ pub(crate) struct Report {
     pub(crate) lowest_level: Level,
     /// From a monitor in a large cluster: the silent members, and the length of their silence.
     pub(crate) silent: Option<Vec<(NodeId, Duration)>>,
+}
+
+/// The process that runs a member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct MemberProcess {
+    pub(crate) release: ReleaseNumber,
+    /// The number that the process has drawn; `None` for a release before 0.5.0.
+    pub(crate) run: Option<u128>,
+}
+
+/// The response to a [`ProbeProcess`].
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct ProcessReport {
+    pub(crate) process: MemberProcess,
+    pub(crate) report: Report,
+    /// The members in [`Report::silent`] whose machines refuse connections.
+    pub(crate) refusing: Vec<NodeId>,
 }
 
 /// A piece of a blob.

@@ -48,9 +48,10 @@ pub(crate) use liveness::Liveness;
 pub(crate) use message::{
     Allot, Append, AskAcknowledged, AskEmpty, AskLevel, AskMajority, AskPiece, AskRoom, AskRun,
     AskSecrets, AskStanding, Candidate, ChangeMembership, Elect, Handed, HaveBlob, Heartbeat, Here,
-    InstallSnapshot, Join, Joined, LetGo, Location, MarkEphemeral, MembershipChange, Observation,
-    Observe, Piece, Ping, PreVote, Probe, Propose, Proposed, ReadIndex, Redeem, Refused, Report,
-    RequestVote, SecretIds, Settle, Standing, Tell, Told, Whereabouts,
+    InstallSnapshot, Join, Joined, LetGo, Location, MarkEphemeral, MemberProcess, MembershipChange,
+    Observation, Observe, Piece, Ping, PreVote, Probe, ProbeProcess, ProcessReport, Propose,
+    Proposed, ReadIndex, Redeem, Refused, Report, RequestVote, SecretIds, Settle, Standing, Tell,
+    Told, Whereabouts,
 };
 pub(crate) use parts::PART_SIZE;
 pub(crate) use peers::{NO_TIMEOUT, Peers, decode, encode};
@@ -183,7 +184,7 @@ impl SendError {
     }
 
     /// Whether the other node is starting, and has no handler for the message yet.
-    pub(crate) fn is_too_early(&self) -> bool {
+    pub fn is_too_early(&self) -> bool {
         matches!(self, Self::Failed(why) if why.ends_with(handlers::NOT_YET))
     }
 

@@ -101,7 +101,10 @@ impl Peers {
         let to = detour.as_deref().map_or(to, |address| To { address, ..to });
         let response = self.calls.call(to, name, payload, within).await;
         if let Some(node) = to.node {
-            self.liveness.requested(node, matches!(response, Ok(_) | Err(SendError::Failed(_))));
+            match &response {
+                Ok(_) | Err(SendError::Failed(_)) => self.liveness.responded(node),
+                Err(error) => self.liveness.failed(node, error.is_gone()),
+            }
         }
         response
     }

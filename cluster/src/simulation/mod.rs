@@ -20,6 +20,8 @@ mod faults;
 mod history;
 mod moves;
 mod network;
+mod panics;
+mod shrinking;
 mod slow;
 mod watching;
 mod workload;
@@ -89,6 +91,7 @@ fn in_counted_time<T>(
     seed: u64,
     what: impl Future<Output = Result<T, String>>,
 ) -> Result<T, String> {
+    let _panics = panics::PanicGuard::start();
     SeededRandom::seed(seed);
     let mut builder = tokio::runtime::Builder::new_current_thread();
     builder.enable_time().start_paused(true);
@@ -155,7 +158,7 @@ fn run_all(seeds: std::ops::Range<u64>) -> Result<(u64, Report), Vec<String>> {
             }
         };
         let handles: Vec<_> = (0..threads).map(|_| scope.spawn(working)).collect();
-        handles.into_iter().map(|handle| handle.join().unwrap_or_default()).collect()
+        handles.into_iter().map(|handle| handle.join().expect("seeds catch their panics")).collect()
     });
     let mut sum = (0, Report::default());
     let mut failed = Vec::new();
@@ -193,6 +196,12 @@ fn nothing_that_was_acknowledged_is_lost() {
             )
         }
     }
+}
+
+#[test]
+#[should_panic(expected = "a task has panicked")]
+fn a_panic_in_a_task_fails_the_simulation() {
+    let _ = in_counted_time(1, async { Ok(tokio::spawn(async { panic!("planted") }).await) });
 }
 
 #[test]

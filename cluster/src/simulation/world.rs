@@ -292,6 +292,7 @@ impl World {
                     tuning: Tuning {
                         may_bootstrap,
                         bootstrap_wait,
+                        keeps_member_records: true,
                         on_disk: Some(|key| key.starts_with("shelved/")),
                         ..Tuning::default()
                     },
@@ -383,6 +384,7 @@ impl World {
         };
         self.tell(|| format!("{address} is stopped"));
         if let Some(cluster) = cluster {
+            cluster.announce_stop().await;
             cluster.stop().await;
         }
         self.net.unplug(address);
@@ -494,7 +496,8 @@ impl World {
             }
         }
         self.wait("everything is well after the faults", || {
-            self.all_vote() && self.has_current_addresses()
+            let all_serve = |node: &Cluster| node.roster().serving_ids() == node.member_ids();
+            self.all_vote() && self.has_current_addresses() && self.nodes().iter().all(all_serve)
         })
         .await
     }

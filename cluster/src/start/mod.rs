@@ -27,10 +27,12 @@ use crate::disk::{self, Directory, Disk, Growth};
 use crate::identity::{self, Identity};
 use crate::level::{FIRST, LEVEL, Level};
 use crate::network::{
-    Certificates, Handlers, Hello, Location, Network, Peers, Port, Timeouts, TlsPort, reachable,
+    Certificates, Handlers, Hello, Location, MemberProcess, Network, Peers, Port, Timeouts,
+    TlsPort, reachable,
 };
 use crate::node::{Inner, Progress, Proposal, Reader};
 use crate::raft::Raft;
+use crate::release::ReleaseNumber;
 use crate::secret::Secret;
 use crate::secrets::Secrets;
 use crate::shelf::Shelf;
@@ -38,8 +40,8 @@ use crate::start_error::StartError;
 use crate::store::{self, Stores};
 use crate::tasks;
 use crate::{
-    election, ephemeral, leadership, leaving, membership, older_copy, probes, proposal, read,
-    removal_check, repair, rotation, rpc_handlers, space, upgrade, whereabouts,
+    announcements, election, ephemeral, leadership, leaving, membership, older_copy, probes,
+    proposal, read, removal_check, repair, rotation, rpc_handlers, space, upgrade, whereabouts,
 };
 
 const LOG_POLICY: LogPolicy = LogPolicy {
@@ -244,6 +246,7 @@ fn assemble(
     (readers, proposals, handle): (mpsc::Sender<Reader>, mpsc::Sender<Proposal>, Handle),
 ) -> Result<Inner, StartError> {
     let in_store = |source| StartError::of_store(&config.data, source);
+    let run = rand::random();
     Ok(Inner {
         identity: RwLock::new(identity.clone()),
         address: platform.port.address(),
@@ -279,7 +282,12 @@ fn assemble(
         leader_heard: Mutex::new(Instant::now()),
         has_lost_leader: AtomicBool::new(false),
         led_until: stores.log.led_until(identity.node).map_err(in_store)?,
-        location: Mutex::new(Location { run: rand::random(), addresses: Vec::new() }),
+        location: Mutex::new(Location { run, addresses: Vec::new() }),
+        process: MemberProcess { release: ReleaseNumber::own(), run: Some(run) },
+        former_release: whereabouts::former_release(&*platform.disk, identity.member),
+        keeps_records: platform.tuning.keeps_member_records,
+        known: Mutex::default(),
+        stopped_at: OnceLock::new(),
         level: platform.level,
         // Until they have answered, members may have any level.
         lowest_level: AtomicU32::new(FIRST),
@@ -323,6 +331,9 @@ fn spawn_watchers(inner: &Arc<Inner>, log: LogPolicy) {
     tasks::spawn(ephemeral::watch(Arc::downgrade(inner)));
     tasks::spawn(space::watch(Arc::downgrade(inner)));
     tasks::spawn(upgrade::watch(Arc::downgrade(inner)));
+    if inner.keeps_records {
+        tasks::spawn(announcements::run(Arc::downgrade(inner)));
+    }
 }
 
 /// Opens the stores. Without an identity they have to be empty.

@@ -14,6 +14,7 @@ mod client_identities;
 mod cluster_keys;
 mod document;
 mod edit;
+mod features;
 mod guarded;
 mod keyring;
 pub mod keys;
@@ -42,6 +43,7 @@ pub use change_listener::ChangeListener;
 pub use client_identities::{CertificateUse, ClientIdentity, EncodedIdentity};
 pub use document::{Document, EncodedDocument, Stored};
 pub use edit::{Edit, Guard};
+pub use features::{Feature, MissingFeature};
 pub use guarded::{Backend, Guarded, GuardedChange};
 pub use keyring::{OperatorKeyError, OperatorKeys, Protection};
 pub use keys::{Key, Prefix};
@@ -249,11 +251,6 @@ impl Catalog {
     /// The cluster that replicates the catalog.
     pub fn cluster(&self) -> &Cluster {
         &self.cluster
-    }
-
-    /// The release level that all members of the cluster have.
-    pub fn level(&self) -> u32 {
-        self.cluster.level()
     }
 
     /// Watches the changes after `index`.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use turnpike_cluster::{Message, NodeId};
+use turnpike_cluster::{MemberState, Message, NodeId};
 
 use super::{Catalog, Documents, Error, keys};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
@@ -218,6 +218,31 @@ impl Catalog {
             measured.silent.extend(balances.silent);
         }
         Ok(measured)
+    }
+
+    /// The silent members that may change the usage of these keys on these days. A member whose
+    /// process has ended can only return leases, so it does not count if it holds none.
+    pub fn unaccounted(
+        &self,
+        silent: &[NodeId],
+        plan: &UsagePlanId,
+        keys: &[ApiKeyId],
+        days: Window,
+    ) -> Result<Vec<NodeId>, Error> {
+        let has_ended = |node| {
+            matches!(self.cluster.state_of(node), Some(MemberState::Silent { has_ended: true, .. }))
+        };
+        let mut holders = BTreeSet::new();
+        if silent.iter().any(|node| has_ended(*node)) {
+            for key in keys {
+                for month in days.months() {
+                    let usage = self.get(&keys::usage(plan, key, month))?;
+                    holders
+                        .extend(usage.into_iter().flat_map(|usage| usage.value.held.into_keys()));
+                }
+            }
+        }
+        Ok(silent.iter().copied().filter(|it| !has_ended(*it) || holders.contains(it)).collect())
     }
 
     /// Collects the balances that `members` have of these keys.

@@ -16,6 +16,8 @@
 //! - An input that never ends, or ends the process, leaves its seed in
 //!   `target/fuzz/<target>/running`.
 
+mod panics;
+
 use std::fs::{self, File};
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
@@ -25,6 +27,8 @@ use std::time::{Duration, Instant};
 
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
+
+pub use panics::PanicGuard;
 
 /// Maximum size of a mutated input, in bytes.
 const MAX_INPUT: usize = 16 * 1024;

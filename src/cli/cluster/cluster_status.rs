@@ -38,6 +38,9 @@ pub(crate) fn table(answer: &Value) -> String {
             let behind = member["applied"].as_u64().map(|applied| (furthest - applied).to_string());
             let mut row: Vec<String> =
                 ["id", "role", "live", "applied"].iter().map(|name| text(&member[name])).collect();
+            if is_stopped(member) {
+                "stopped".clone_into(&mut row[2]);
+            }
             row.push(behind.unwrap_or_else(|| "-".to_owned()));
             row.push(text(&member["level"]));
             row.push(text(&member["address"]));
@@ -68,6 +71,11 @@ pub(crate) fn table(answer: &Value) -> String {
         answer["node"]["id"],
         String::from_iter(problems)
     )
+}
+
+/// Whether a member has stopped cleanly. Nodes before 0.5.0 do not report that.
+pub(crate) fn is_stopped(member: &Value) -> bool {
+    member["state"] == "stopped"
 }
 
 /// A member's uptime, resident memory and free disk space.
@@ -101,6 +109,8 @@ pub(crate) fn check(status: &Value) -> anyhow::Result<()> {
     let members = items(&status["members"]).iter();
     let furthest = members.clone().filter_map(|member| member["applied"].as_u64()).max();
     let mut problems = problems(status);
+    // An autoscaler stops learners all the time.
+    let members = members.filter(|member| !(is_stopped(member) && member["role"] == "learner"));
     problems.extend(
         members.filter_map(|it| Some(format!("node {} {}", it["id"], fault(it, furthest)?))),
     );

@@ -106,6 +106,9 @@ fn members(status: &Value) -> Vec<Finding> {
             let address = address.as_str().unwrap_or_default();
             // A node of release e5a54ed has no level to tell.
             match member["level"].as_u64().unwrap_or(1) {
+                _ if cluster_status::is_stopped(member) && member["role"] == "learner" => {
+                    Finding::ok(check, "the learner has stopped cleanly")
+                }
                 _ if member["live"] != true => Finding::warning(
                     check,
                     format!("the node does not respond at {address}"),

@@ -19,7 +19,9 @@ use crate::output::{self, Output};
 use crate::remote::{Remote, STATUS};
 use crate::{block_on, serve};
 use turnpike_model::json::{items, text};
-use turnpike_upgrade::{Evidence, Finding, Inventory, Outbound, Release, Severity, Subject};
+use turnpike_upgrade::{
+    Evidence, Finding, Inventory, MemberProblems, Outbound, Release, Severity, Subject,
+};
 
 /// The exit status if a finding needs action. A failure of the check itself has the status 1.
 const NEEDS_ACTION: u8 = 3;
@@ -80,6 +82,7 @@ async fn check(arguments: Arguments) -> anyhow::Result<bool> {
     let mut listeners = vec![serve.admin, serve.metrics, serve.cluster];
     listeners.extend(serve.tls_admin.into_iter().chain(serve.tls_metrics));
     let mut releases = Vec::new();
+    let mut problems = MemberProblems::default();
     let contents = if let Some(file) = &backup {
         load(async |contents| {
             let input =
@@ -101,6 +104,7 @@ async fn check(arguments: Arguments) -> anyhow::Result<bool> {
             output.print(&result, "All nodes already run this release.")?;
             return Ok(false);
         }
+        problems = member_problems(&status);
         listeners = of_members(&remote, members, &listeners);
         load(async |contents| fetch(&remote, contents).await).await?
     };
@@ -113,7 +117,8 @@ async fn check(arguments: Arguments) -> anyhow::Result<bool> {
     };
     let (origins, release) = (contents.evidence.origins().unwrap_or_default(), Release::of(&from));
     let findings =
-        turnpike_upgrade::check(&contents.inventory, &origins, release, &outbound).await?;
+        turnpike_upgrade::check(&contents.inventory, &origins, release, &outbound, &problems)
+            .await?;
     let urgent = findings.iter().filter(|it| it.severity < Severity::Notice).count();
     // 0.2.0 reports the version 0.1.0.
     let from = if release == Release::V0_2 { "0.2.0 or earlier" } else { &from };
@@ -127,6 +132,17 @@ async fn check(arguments: Arguments) -> anyhow::Result<bool> {
         ),
     )?;
     Ok(urgent > 0)
+}
+
+fn member_problems(status: &Value) -> MemberProblems {
+    let down = items(&status["members"]).iter().filter(|member| member["live"] == false);
+    // Earlier releases report this only as text.
+    let is_expected = |problem: &Value| text(problem).starts_with("another cluster's node at ");
+    let is_expected = items(&status["health"]["problems"]).iter().any(is_expected);
+    MemberProblems {
+        down: down.filter_map(|member| member["id"].as_u64()).collect(),
+        expected_elsewhere: status["node"]["id"].as_u64().filter(|_| is_expected),
+    }
 }
 
 /// Reads a backup in one pass, or in two if it has many deployments.

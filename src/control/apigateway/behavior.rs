@@ -5,13 +5,13 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::apigatewayv2::resume_auto_deploy;
-use turnpike_catalog::{Edit, keys};
+use turnpike_catalog::{Edit, Feature, keys};
 use turnpike_control::wire::{Answer, Error};
 use turnpike_control::{Control, retry_on_conflict};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
 use turnpike_model::rest::Strings;
 use turnpike_model::rest::behavior::{BEHAVIOR_TAG, BehaviorVersion, DIFFERENCES, Row};
-use turnpike_upgrade::{Inventory, affected_routes, members};
+use turnpike_upgrade::{Inventory, affected_routes};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -79,9 +79,7 @@ pub fn change<'a>(
                 let names = BehaviorVersion::NAMES.join(", ");
                 Error::bad_request(format!("Invalid behavior version: expected one of {names}."))
             })?;
-        members::require_upgraded(control.catalog.cluster(), "behavior versions")
-            .await
-            .map_err(Error::conflict)?;
+        control.catalog.require(Feature::BEHAVIOR_VERSIONS).await.map_err(Error::conflict)?;
         if retry_on_conflict(async || store(control, &api, version).await).await? {
             resume_auto_deploy(control, api.clone()).await?;
         }

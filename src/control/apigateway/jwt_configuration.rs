@@ -5,13 +5,12 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
+use turnpike_catalog::Feature;
 use turnpike_control::Control;
 use turnpike_control::wire::{Error, Input, Members};
 use turnpike_identity::jwks::ALGORITHMS;
 use turnpike_model::rest::{ClaimRule, JwtConfiguration, JwtIssuer};
 
-/// The release level from which on all nodes can read a `JWT` authorizer.
-const LEVEL: u32 = 2;
 /// Maximum number of issuers of an authorizer: AWS's quota, as the next two.
 const MAX_ISSUERS: usize = 10;
 /// Maximum number of audiences of an issuer.
@@ -132,11 +131,7 @@ pub(crate) async fn find_keys(
     control: &Control,
     configuration: &mut JwtConfiguration,
 ) -> Result<(), Error> {
-    if control.catalog.level() < LEVEL {
-        return Err(Error::conflict(
-            "Some nodes run an earlier release without JWT authorizers. Upgrade all nodes first.",
-        ));
-    }
+    control.catalog.require(Feature::JWT_AUTHORIZERS).await.map_err(Error::conflict)?;
     for issuer in &mut configuration.issuers {
         let found = control.issuers.address_of_keys(&issuer.url).await.map_err(|why| {
             Error::bad_request(format!(

@@ -7,7 +7,7 @@
 mod evidence;
 mod findings;
 mod inventory;
-pub mod members;
+mod members;
 mod permissions;
 mod release;
 mod roles;
@@ -19,6 +19,7 @@ mod versions;
 pub use evidence::Evidence;
 pub use findings::{Finding, Severity, Subject};
 pub use inventory::Inventory;
+pub use members::MemberProblems;
 pub use release::Release;
 pub use stopped::Outbound;
 pub use versions::affected_routes;
@@ -33,10 +34,12 @@ pub async fn check(
     origins: &Origins,
     release: Release,
     outbound: &Outbound,
+    members: &MemberProblems,
 ) -> std::io::Result<Vec<Finding>> {
     let mut findings = Findings::default();
     versions::check(inventory, origins, release, &mut findings)?;
     settings::check(inventory, release, &mut findings)?;
+    members::check(members, release, &mut findings);
     if release < Release::V0_3 {
         stopped::check(inventory, outbound, &mut findings).await?;
         permissions::check(inventory, &mut findings)?;

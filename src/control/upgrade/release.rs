@@ -7,6 +7,8 @@ pub enum Release {
     V0_2,
     /// 0.3.0.
     V0_3,
+    /// 0.4.0.
+    V0_4,
     /// This release, or a later one.
     Current,
 }
@@ -17,6 +19,7 @@ impl Release {
         match version.split('.').collect::<Vec<_>>()[..] {
             ["0", "1" | "2", ..] => Self::V0_2,
             ["0", "3", ..] => Self::V0_3,
+            ["0", "4", ..] => Self::V0_4,
             _ => Self::Current,
         }
     }

@@ -114,7 +114,7 @@ pub(crate) fn check(
     release: Release,
     findings: &mut Findings,
 ) -> io::Result<()> {
-    if release == Release::Current {
+    if release >= Release::V0_4 {
         return Ok(());
     }
     let setting = |name: &str| Subject::new("setting", name);

@@ -51,7 +51,7 @@ pub(crate) fn check(
         let before = match release {
             Release::V0_2 => BehaviorVersion::V0_2,
             Release::V0_3 => BehaviorVersion::V0_3,
-            Release::Current => after,
+            Release::V0_4 | Release::Current => after,
         };
         match after {
             BehaviorVersion::V0_2 => findings.add(KEPT, served.subject(), []),

@@ -1,6 +1,6 @@
 //! Why a rollout can't be begun or changed.
 
-use turnpike_cluster::NodeId;
+use turnpike_catalog::MissingFeature;
 use turnpike_model::id::DeploymentId;
 
 use crate::plan::PlanError;
@@ -15,16 +15,8 @@ pub enum Error {
     #[error("the API has no deployment {0}")]
     NoDeployment(DeploymentId),
     /// Some nodes run an earlier release.
-    #[error(
-        "some nodes run an earlier release that does not support rollouts; upgrade all nodes first"
-    )]
-    EarlierRelease,
-    /// A node does not know a setting of the plan.
-    #[error(
-        "node {0} runs an earlier release that supports neither mirror steps nor max-slowdown; \
-         upgrade all nodes first"
-    )]
-    NoMirrorOn(NodeId),
+    #[error("upgrade all nodes first. {}", .0.reason())]
+    EarlierRelease(#[from] MissingFeature),
     /// The plan has a mirror step, and the API is a WebSocket API.
     #[error("WebSocket APIs can't be mirrored; remove the mirror setting")]
     MirrorOfWebSocket,

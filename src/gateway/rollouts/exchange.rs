@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::{BoxFuture, join_all};
+use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 use turnpike_cluster::{Cluster, Message, NodeId, SendError};
 use turnpike_model::id::{ApiId, StageName};
@@ -13,7 +13,6 @@ use turnpike_observe::json_only;
 use turnpike_observe::route_figures::{ByRoute, keep_busiest};
 use turnpike_observe::side_figures::{OpenRequests, SideFigures};
 
-use crate::error::Error;
 use crate::judgement::Gathered;
 use crate::rollout::Rollout;
 use crate::statistics::Step;
@@ -21,7 +20,7 @@ use crate::timeline::{Point, Timelines};
 
 /// Timeout for a node's figures.
 const TIMEOUT: Duration = Duration::from_secs(2);
-/// A member that has answered nothing for this time is down, and its figures are not waited for.
+/// Silence after which a member no longer holds a step. A clean stop never holds one.
 const DOWN: Duration = Duration::from_secs(5);
 
 /// What one node has counted of both sides of a stage.
@@ -93,7 +92,7 @@ impl Message for AskJson {
 }
 
 /// Asks which of these routes have traffic. The reply lists their indexes.
-#[derive(Clone, Default, Serialize, Deserialize)]
+#[derive(Serialize, Deserialize)]
 struct AskTraffic {
     api: String,
     stage: String,
@@ -156,9 +155,7 @@ impl Exchange {
                 }
                 // It doesn't serve this share yet, or has another one already.
                 Ok(_) => gathered.silent.push(node),
-                Err(_) if self.cluster.silence(node).is_some_and(|silence| silence < DOWN) => {
-                    gathered.silent.push(node);
-                }
+                Err(_) if !self.cluster.is_down_for(node, DOWN) => gathered.silent.push(node),
                 Err(_) => {}
             }
         }
@@ -207,14 +204,6 @@ impl Exchange {
         let ask = &AskTraffic { api: api.to_string(), stage: stage.to_string(), routes, now };
         self.cluster.ask_all(ask, TIMEOUT).await.into_values().flatten().collect()
     }
-}
-
-/// Fails if a member that responds runs a release without mirror steps.
-pub fn check_releases(cluster: &Cluster) -> BoxFuture<'_, Result<(), Error>> {
-    Box::pin(async {
-        let replies = cluster.ask_each(&cluster.other_ids(), &AskTraffic::default(), TIMEOUT).await;
-        replies.outdated().first().map_or(Ok(()), |node| Err(Error::NoMirrorOn(*node)))
-    })
 }
 
 fn used(traffic: &dyn Traffic, ask: &AskTraffic) -> Vec<usize> {

@@ -33,14 +33,11 @@ mod view;
 mod warnings;
 mod webhook;
 
-/// The release level from which on nodes keep what a rollout adds to a stage.
-pub const ROLLOUT_LEVEL: u32 = 2;
-
 pub use conductor::Conductor;
 pub use difference::Difference;
 pub use document::read_start;
 pub use error::Error;
-pub use exchange::{Count, Counted, Report, Traffic, check_releases};
+pub use exchange::{Count, Counted, Report, Traffic};
 pub use leftovers::release;
 pub use rollout::{Present, Standing};
 pub use rollouts::{Rollouts, Start};

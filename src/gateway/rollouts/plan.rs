@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::mirror_settings;
 use crate::statistics::{Check, Criteria, Shifts, WIDE_TOLERANCE};
+use turnpike_catalog::Feature;
 use turnpike_model::duration;
 use turnpike_model::rest::Mirror;
 use turnpike_model::rest::behavior::{BehaviorVersion, Difference};
@@ -196,10 +197,28 @@ impl Plan {
         }
     }
 
-    /// A setting of the plan that releases before 0.4.0 would ignore.
-    pub fn newest_setting(&self) -> Option<&'static str> {
-        let values = self.mirror.as_ref().filter(|it| it.compares_values).map(|_| "mirror-values");
-        self.max_outcome_shift.map(|_| SHIFT).or(values)
+    /// The newest feature without which a node could not carry out the plan.
+    pub(crate) fn newest_feature(&self) -> Feature {
+        let compares_values = self.mirror.as_ref().is_some_and(|mirror| mirror.compares_values);
+        if compares_values || self.max_outcome_shift.is_some() {
+            Feature::ROLLOUT_OUTCOMES
+        } else if self.mirror.is_some() {
+            Feature::MIRROR_STEPS
+        } else {
+            Feature::ROLLOUTS
+        }
+    }
+
+    /// The newest feature without which a node could not read a tag. A setting counts even if it
+    /// has its default value, because such a node rejects the setting's name.
+    pub fn newest_feature_of_tag(tag: &str) -> Option<Feature> {
+        let settings = tag.split_whitespace().filter_map(|word| word.split_once('='));
+        let has = |wanted: [&str; 2]| settings.clone().any(|(name, _)| wanted.contains(&name));
+        if has([SHIFT, "mirror-values"]) {
+            Some(Feature::ROLLOUT_OUTCOMES)
+        } else {
+            has([SLOWDOWN, "mirror"]).then_some(Feature::MIRROR_STEPS)
+        }
     }
 
     /// Interval between comparisons: a short step is looked at when it ends.

@@ -1,13 +1,11 @@
 //! Starts rollouts, after checking what the new deployment would break.
 
 use futures_util::future::BoxFuture;
-use turnpike_catalog::Catalog;
+use turnpike_catalog::{Catalog, Feature};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
 use turnpike_model::rest::{ROLLOUT_TAG, Strings};
 
-use crate::ROLLOUT_LEVEL;
 use crate::error::Error;
-use crate::exchange::check_releases;
 use crate::rollouts::{Rollouts, Start};
 use crate::turn::{self, Wish};
 use crate::warnings::{Warning, is_websocket};
@@ -30,19 +28,14 @@ impl Rollouts {
     ) -> BoxFuture<'a, Result<Started, Error>> {
         Box::pin(async move {
             let Start { deployment, variables, plan, by, is_dry_run } = start;
-            if self.catalog().level() < ROLLOUT_LEVEL {
-                return Err(Error::EarlierRelease);
-            }
+            self.catalog().require(plan.newest_feature()).await?;
             let (seen, deployment) = (self.look(api, stage)?, DeploymentId::new(deployment));
             let found = seen.stage.as_ref().ok_or(Error::NoStage)?;
             if !self.catalog().read(|documents| found.has(documents, api, &deployment)) {
                 return Err(Error::NoDeployment(deployment));
             }
-            if plan.mirror.is_some() {
-                if is_websocket(self.catalog(), api)? {
-                    return Err(Error::MirrorOfWebSocket);
-                }
-                check_releases(self.catalog().cluster()).await?;
+            if plan.mirror.is_some() && is_websocket(self.catalog(), api)? {
+                return Err(Error::MirrorOfWebSocket);
             }
             let mut warnings = self.warnings((api, stage), found, &deployment).await?;
             warnings.extend(Warning::of_plan(&plan));
@@ -62,5 +55,5 @@ impl Rollouts {
 /// Whether new deployments of a stage with these tags are rolled out step by step. Nodes of
 /// earlier releases would forget what is rolled out, so they have to be replaced first.
 pub fn rolls_out(catalog: &Catalog, tags: &Strings) -> bool {
-    tags.contains_key(ROLLOUT_TAG) && catalog.level() >= ROLLOUT_LEVEL
+    tags.contains_key(ROLLOUT_TAG) && catalog.check_feature(Feature::ROLLOUTS).is_ok()
 }

@@ -1,6 +1,6 @@
 //! The part of a request that a statement inspects: WAFv2's `FieldToMatch`.
 
-use std::cell::OnceCell;
+use std::cell::{Cell, OnceCell};
 
 use serde_json::Value;
 use turnpike_http::{Known, Name};
@@ -24,6 +24,8 @@ const EFFORT_PER_BYTE: usize = 12;
 #[derive(Default)]
 pub(crate) struct Workspace {
     pub(crate) effort: Effort,
+    /// Whether the last rate-based rule that matched did so only because this node is cut off.
+    pub(crate) is_within_rate: Cell<bool>,
     json: OnceCell<Box<Parsed>>,
     pub(crate) parts: OnceCell<Box<Parts>>,
 }

@@ -218,8 +218,14 @@ impl Statement {
                 // A rule that is interrupted runs again, and must not count twice.
                 rate.scope.matches(subject)
                     && !space.effort.is_interrupted()
-                    && (rate.aggregation)
-                        .count(request, matched, |key| rates.count(&rate.rule, key, request.now))
+                    && (rate.aggregation).count(request, matched, |key| {
+                        let is_limited = rates.count(&rate.rule, key, request.now);
+                        if is_limited {
+                            let is_within = rates.is_within_limit(&rate.rule, key, request.now);
+                            space.is_within_rate.set(is_within);
+                        }
+                        is_limited
+                    })
             }
             Self::And(all) => all.iter().all(|statement| statement.matches(subject)),
             Self::Or(all) => all.iter().any(|statement| statement.matches(subject)),

@@ -56,6 +56,12 @@ impl Inspection {
         inspection
     }
 
+    /// Whether the rule that decided has matched only because this node is cut off, and allows no more
+    /// than its share of the rule's rate.
+    pub fn is_limited_to_share(&self, decided: &Rule) -> bool {
+        matches!(decided.statement, Statement::Rate(_)) && self.space.is_within_rate.get()
+    }
+
     /// Whether it has stopped at a rule for which its limit was too low.
     pub fn is_interrupted(&self) -> bool {
         self.space.effort.is_interrupted()

@@ -17,7 +17,7 @@ use tokio::time::{Instant, timeout};
 
 use crate::lease::{Claim, Lease};
 use turnpike_catalog::{Catalog, Edit, Error, Stored, keys};
-use turnpike_cluster::{Watch, WatchError};
+use turnpike_cluster::{MemberState, Watch, WatchError};
 use turnpike_functions::Functions;
 use turnpike_observe::job_failed;
 
@@ -246,16 +246,15 @@ impl Assigner {
         let (cluster, own) = (self.catalog.cluster(), self.own_claim());
         let limit = SILENCE + cluster.allowance();
         let owner = claim.filter(|claim| claim.cluster == own.cluster);
-        let suspicion = match owner.and_then(|claim| cluster.silence(claim.node)) {
-            Some(silence) if silence < limit => {
+        let suspicion = match owner.and_then(|claim| cluster.state_of(claim.node)) {
+            Some(state) if !state.is_down_for(limit) => {
                 self.vacant.remove(name);
                 return false;
             }
+            Some(MemberState::Stopped { .. }) | None => Duration::ZERO,
             Some(_) => SUSPICION,
-            None => Duration::ZERO,
         };
-        let is_live = |node: &u64| cluster.silence(*node).is_some_and(|silence| silence < limit);
-        let live = cluster.member_ids().into_iter().filter(is_live);
+        let live = cluster.roster().serving_ids().into_iter();
         let delay = suspicion + TICK * rank(name, own.node, live);
         self.vacant.entry(name.to_owned()).or_insert_with(Instant::now).elapsed() >= delay
     }

@@ -1,12 +1,11 @@
-//! Asks the nodes of a cluster which runtimes they can run, and whether they support layers and
-//! tenant isolation.
+//! Asks the nodes of a cluster which runtimes they can run.
 
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use serde::{Deserialize, Serialize};
-use turnpike_cluster::{Cluster, Message, SendError};
+use turnpike_cluster::{Cluster, Message};
 
 use super::Functions;
 use super::runtimes::language;
@@ -55,35 +54,21 @@ impl Functions {
     pub fn runtime_problem<'a>(&'a self, runtime: &'a str) -> BoxFuture<'a, Option<String>> {
         Box::pin(async move {
             let reason = self.can_run(runtime).await.err()?;
-            if language(runtime).is_some()
-                && self.any_peer(runtime, |it| matches!(it, Ok(true))).await
-            {
+            if language(runtime).is_some() && self.any_peer_runs(runtime).await {
                 return None;
             }
             Some(format!("No node can run this function, so its invocations fail. {reason}"))
         })
     }
 
-    /// Returns `true` if a node responds with a release that would run functions without their
-    /// layers.
-    pub fn has_node_without_layers(&self) -> BoxFuture<'_, bool> {
-        Box::pin(self.any_peer("provided", |reply| matches!(reply, Err(SendError::Failed(_)))))
-    }
-
-    /// Returns `true` unless every node confirms a release that isolates tenants. Unlike for layers,
-    /// a silent node counts, because it could return and mix tenants without any error.
-    pub fn may_have_node_without_tenants(&self) -> BoxFuture<'_, bool> {
-        Box::pin(self.any_peer("provided", |reply| reply.is_err()))
-    }
-
-    async fn any_peer(&self, runtime: &str, matches: fn(Result<bool, SendError>) -> bool) -> bool {
+    async fn any_peer_runs(&self, runtime: &str) -> bool {
         let cluster = self.inner.catalog.cluster();
         let mut replies = FuturesUnordered::new();
         for node in cluster.other_ids() {
             replies.push(cluster.send(node, CanRun(runtime.to_owned()), TIMEOUT));
         }
         while let Some(reply) = replies.next().await {
-            if matches(reply) {
+            if matches!(reply, Ok(true)) {
                 return true;
             }
         }

@@ -30,7 +30,7 @@ pub(super) async fn status(shared: &Shared) -> Result<Answer, Error> {
         tokio::join!(shared.cluster.members(), shared.encryption.secret_status());
     let (drained, reports) = tokio::join!(
         drains::drained(&shared.cluster, &shared.service, &members),
-        shared.reporter.all(&shared.cluster, &members),
+        shared.reporter.all(&shared.cluster),
     );
     let state = shared.cluster.health();
     Ok(Answer::json(
@@ -38,7 +38,7 @@ pub(super) async fn status(shared: &Shared) -> Result<Answer, Error> {
         json!({
             "cluster": backups::number(shared.cluster.cluster()),
             "node": shared.cluster.metrics(),
-            "members": health::members(&members, &state, &reports),
+            "members": health::members(&members, &shared.cluster.roster(), &state, &reports),
             "health": health::summary(&state),
             "restoring": backups::restoring(&shared.cluster),
             "drained": drained,

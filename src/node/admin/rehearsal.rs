@@ -10,20 +10,20 @@ use serde_json::json;
 
 use super::guard::Context;
 use crate::shared::Shared;
+use turnpike_catalog::Feature;
 use turnpike_control::bodies::Expected;
 use turnpike_control::listener;
 use turnpike_control::wire::{Answer, Call, Error};
 use turnpike_model::migration::{REHEARSAL_ELSEWHERE, REHEARSAL_ENDED};
-use turnpike_upgrade::members::require_upgraded;
 
 /// The admin routes that a migration uses. They change only documents.
 const ROUTES: [&str; 4] = ["behavior", "documents", "migrations", "truststores"];
 
 /// Starts a rehearsal on this node.
 pub(super) async fn begin(context: &Context) -> Result<Answer, Error> {
-    let Shared { control, cluster, rehearsals, .. } = context.shared.get_ref();
+    let Shared { control, rehearsals, .. } = context.shared.get_ref();
     control.catalog.fresh().await?;
-    require_upgraded(cluster, "dry runs").await.map_err(Error::conflict)?;
+    control.catalog.require(Feature::DRY_RUNS).await.map_err(Error::conflict)?;
     Ok(Answer::json(201, json!({"id": rehearsals.begin(&control.catalog)})))
 }
 

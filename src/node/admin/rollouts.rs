@@ -6,7 +6,6 @@ use super::guard::Context;
 use turnpike_control::wire::{Answer, Call, Error};
 use turnpike_model::id::{ApiId, DeploymentId};
 use turnpike_rollouts::{Order, read_start, shown};
-use turnpike_upgrade::members::require_upgraded;
 
 /// The state of a stage's rollout.
 pub(super) async fn status(context: &Context) -> Result<Answer, Error> {
@@ -24,9 +23,6 @@ pub(super) async fn start(context: &Context) -> Result<Answer, Error> {
     let start = read_start(&body, call.caller(), behavior).map_err(refused)?;
     turnpike_apigateway::apigateway::check_stage_variables(&start.variables)?;
     shared.control.authorize_stage_variables(caller, (&api, &stage), &start.variables).await?;
-    if let Some(setting) = start.plan.newest_setting() {
-        require_upgraded(&shared.cluster, setting).await.map_err(Error::conflict)?;
-    }
     let started = shared.rollouts.start(&api, &stage, start).await.map_err(refused)?;
     if let Some(index) = started.index {
         shared.control.settle(index).await;
@@ -101,8 +97,7 @@ pub(super) fn refused(error: turnpike_rollouts::Error) -> Error {
         Refused::UnderWay
         | Refused::OtherCanary(_)
         | Refused::NoneUnderWay
-        | Refused::NoMirrorOn(_)
-        | Refused::EarlierRelease => Error::conflict(error.to_string()),
+        | Refused::EarlierRelease(_) => Error::conflict(error.to_string()),
         Refused::Catalog(error) => error.into(),
         Refused::Missing(_)
         | Refused::MirrorOfWebSocket

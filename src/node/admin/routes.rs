@@ -87,7 +87,7 @@ const UNKNOWN: Handler = Buffered(|it| Box::pin(ready(Err(it.unknown()))));
 pub(super) const ROUTES: &[Route] = &[
     Public(Place::Listener, "/health/live", |_, _, _| Box::pin(ready(health::live()))),
     Public(Place::Listener, "/health/ready", |_, _, it| {
-        Box::pin(ready(health::ready(it.service.is_ready(), &it.cluster, &it.control.catalog)))
+        Box::pin(ready(health::ready(it.service.is_ready(), &it.cluster)))
     }),
     Public(Place::Metrics, "/metrics",
         |request, _, it| Box::pin(ready(it.figures.page(&request, it.monitor.tracer.is_some())))),

@@ -111,11 +111,11 @@ impl Sales {
         let keys: Vec<_> = rows.iter().map(|row| row.customer.account_key.clone()).collect();
         self.catalog.fresh().await?;
         let measured = self.catalog.measure_usage(&plan, &keys, days).await?;
-        if !measured.silent.is_empty() {
+        let missing = self.catalog.unaccounted(&measured.silent, &plan.id, &keys, days)?;
+        if !missing.is_empty() {
             return Err(Error::Unavailable(format!(
-                "The usage cannot be exact, because nodes {:?} did not respond. Try again when they \
-                 are running, or remove them from the cluster.",
-                measured.silent
+                "The usage cannot be exact, because nodes {missing:?} did not respond. Try again when they \
+                 are running, or remove them from the cluster."
             )));
         }
         // A commit in flight normally changes only today's or yesterday's usage.

@@ -8,13 +8,11 @@ use crate::stack::{
 };
 use crate::store::{Store, new_id};
 use crate::{Stacks, exports};
-use turnpike_catalog::{Edit, Stored, keys};
+use turnpike_catalog::{Edit, Feature, Stored, keys};
 use turnpike_control::wire::Error;
 use turnpike_control::wire::aws_json::told;
 use turnpike_model::text::is_alphanumeric_or;
 
-/// The release level from which on nodes carry out stacks.
-const LEVEL: u32 = 2;
 /// Maximum number of stacks that exist, and of deleted ones that are remembered.
 pub(crate) const MAX_STACKS: usize = 2000;
 /// Maximum length of the name of a stack or a change set.
@@ -57,12 +55,8 @@ impl<'a> Draft<'a> {
         let (store, names) = (&stacks.store, keys::stack_names());
         check_name("stackName", name)?;
         let stored = store.stored_name(name, region);
-        if store.catalog.level() < LEVEL {
-            return Err(Error::validation(
-                "Some nodes run an earlier release that does not support stacks. Upgrade all nodes \
-                 first.",
-            ));
-        } else if store.find(&stored)?.is_some() {
+        store.catalog.check_feature(Feature::STACKS).map_err(Error::validation)?;
+        if store.find(&stored)?.is_some() {
             return Err(told("AlreadyExistsException", format!("Stack [{name}] already exists")));
         } else if store.catalog.read(|documents| documents.has_at_least(&names, MAX_STACKS)) {
             return Err(told(

@@ -22,8 +22,6 @@ use turnpike_observe::tasks;
 
 /// Timeout for a node's answer.
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// A member that has answered nothing for this time is down, and is not asked.
-const DOWN: Duration = Duration::from_secs(5);
 /// Shortest and longest time between flushes.
 const FLUSHES: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(60));
 /// Within these, the time between flushes for each record that they write.
@@ -151,7 +149,7 @@ impl Metrics {
     }
 
     async fn ask(&self, question: Question) -> Gathered<Vec<(NodeId, Reply)>> {
-        let replies = self.cluster.ask_live(&question, TIMEOUT, DOWN).await.read(|reply| reply);
+        let replies = self.cluster.ask_all(&question, TIMEOUT).await.read(|reply| reply);
         Gathered { silent: replies.silent(), found: replies.found }
     }
 
@@ -187,7 +185,10 @@ impl Metrics {
     ) -> BoxFuture<'_, Result<Gathered<Vec<Points>>, Error>> {
         Box::pin(async move {
             let mut all = vec![Found::default(); wanted.len()];
-            let Gathered { found, silent } = self.ask(Question::Points(wanted)).await;
+            let start = wanted.iter().map(|(_, window)| window.start).min().unwrap_or(i64::MAX);
+            let Gathered { found, mut silent } = self.ask(Question::Points(wanted)).await;
+            // A stopped node keeps its values on its own disk.
+            silent.extend(self.cluster.roster().stopped_since(start));
             for (_, reply) in found {
                 let Reply::Points(Some(own)) = reply else {
                     return Err(Error::Invalid(

@@ -104,7 +104,8 @@ impl Logs {
     /// A page of the events of all nodes, and the nodes that did not answer.
     pub fn search<'a>(&'a self, query: &'a Query) -> BoxFuture<'a, (Page, Vec<u64>)> {
         Box::pin(async move {
-            let (pages, missing) = self.peers.ask(query).await;
+            let (pages, mut missing) = self.peers.ask(query).await;
+            missing.extend(self.peers.stopped_since(*query.time.start()));
             let mut merged = PageBuilder::new(query);
             for page in pages {
                 page.end.into_iter().for_each(|end| merged.cut(end));

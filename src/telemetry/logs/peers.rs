@@ -15,8 +15,6 @@ use turnpike_model::work::Meter;
 
 /// Timeout for a node's answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
-/// A node that has been silent for this time is not asked.
-const MAX_SILENCE: Duration = Duration::from_secs(3);
 /// Time after which a node ends a page that is not full.
 const SCAN_BUDGET: Duration = Duration::from_millis(500);
 /// Maximum number of questions that a node works on at a time.
@@ -97,10 +95,16 @@ impl Peers {
     /// The answers of all nodes, and the nodes that gave none.
     pub(crate) async fn ask<Q: Question>(&self, question: &Q) -> (Vec<Q::Answer>, Vec<u64>) {
         let message = Ask(question.clone());
-        let replies = self.cluster.ask_live(&message, ANSWER_TIMEOUT, MAX_SILENCE).await;
+        let replies = self.cluster.ask_all(&message, ANSWER_TIMEOUT).await;
         let replies = replies.read(|answer| answer);
         let missing = replies.silent();
         (replies.into_values().collect(), missing)
+    }
+
+    /// The stopped nodes that may have events from a time on, in milliseconds since 1970. A node
+    /// keeps its events on its own disk.
+    pub(crate) fn stopped_since(&self, time: i64) -> Vec<u64> {
+        self.cluster.roster().stopped_since(time / 1000)
     }
 
     fn serve<Q: Question>(&self) {

@@ -120,7 +120,8 @@ metrics! {
          request that matched no stage has no API and no stage.";
     GATEWAY_RESPONSES: Counter "turnpike_gateway_responses_total", &["api", "stage", "type"],
         "Error responses that the gateway generated, by API, stage and gateway response type, \
-         such as `THROTTLED` or `INTEGRATION_TIMEOUT`.";
+         such as `THROTTLED` or `INTEGRATION_TIMEOUT`. The type `CLUSTER_UNAVAILABLE` counts \
+         requests that were rejected within their limits, because members were unreachable.";
     INTEGRATION_FAILURES: Counter "turnpike_integration_failures_total",
         &["api", "stage", "reason"],
         "Requests whose integration failed, by API, stage and reason: timeout, connect, dns, tls, \
@@ -152,9 +153,9 @@ metrics! {
     BUILD_INFO: Gauge "turnpike_build_info", &["version"],
         "Always 1. The label is the release that this node runs.";
     PLAN_REQUESTS: Counter "turnpike_plan_requests_total", &["plan", "outcome"],
-        "Requests with an API key, by usage plan and outcome: `allowed`, `throttled`, `refused` \
-         or `undecided`. A refused request exceeded the quota. An undecided request was rejected \
-         because the quota check timed out.";
+        "Requests with an API key, by usage plan and outcome: `allowed`, `throttled`, `refused`, \
+         `undecided` or `unavailable`. A refused request exceeded the quota. The cluster causes the \
+         last two: the quota check timed out, or a part of the rate limit was out of reach.";
     LEASES: Counter "turnpike_quota_leases_total", &["plan"],
         "Quota leases that this node acquired, by usage plan.";
     QUOTA_WAITS: Counter "turnpike_quota_waits_total", &["plan"],
@@ -271,6 +272,8 @@ metrics! {
         "Cluster members, including this node, by kind (voter or learner).";
     LIVE_MEMBERS: Gauge "turnpike_cluster_live_members", &["kind"],
         "Members that this node is in contact with, including itself, by kind (voter or learner).";
+    STOPPED_MEMBERS: Gauge "turnpike_cluster_stopped_members", &["kind"],
+        "Members that have stopped cleanly, by kind (voter or learner).";
     CERTIFICATE_EXPIRY: Gauge "turnpike_client_certificate_expiry_timestamp_seconds", &[],
         "Earliest expiry of the client certificates presented to backends, as a Unix timestamp. \
          Infinite if there are none.";

@@ -13,6 +13,7 @@ pub struct PlanMetrics {
     throttled: Counter,
     refused: Counter,
     undecided: Counter,
+    unavailable: Counter,
     leases: Counter,
     waits: Counter,
     stranded: Counter,
@@ -28,6 +29,7 @@ impl PlanMetrics {
             throttled: of("throttled"),
             refused: of("refused"),
             undecided: of("undecided"),
+            unavailable: of("unavailable"),
             leases: counter!(LEASES.name, "plan" => plan.to_owned()),
             waits: counter!(QUOTA_WAITS.name, "plan" => plan.to_owned()),
             stranded: counter!(QUOTA_STRANDED.name, "plan" => plan.to_owned()),
@@ -53,6 +55,11 @@ impl PlanMetrics {
     /// used up.
     pub fn undecided(&self) {
         self.undecided.increment(1);
+    }
+
+    /// Counts a request within its rate limit that was rejected because members were unreachable.
+    pub fn unavailable(&self) {
+        self.unavailable.increment(1);
     }
 
     /// Counts a lease that was taken.

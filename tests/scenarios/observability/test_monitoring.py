@@ -110,6 +110,8 @@ DAY = 24 * 3600
 EXPIRY = "turnpike_client_certificate_expiry_timestamp_seconds"
 LISTENER_EXPIRY = "turnpike_listener_certificate_expiry_timestamp_seconds"
 UNDECIDED = 'turnpike_plan_requests_total{plan="p",outcome="undecided"}'
+UNAVAILABLE = stage("gateway_responses", type="CLUSTER_UNAVAILABLE")
+THROTTLED = stage("gateway_responses", type="THROTTLED")
 (HELD,), (ROLLED_BACK,) = decisions(held=0), decisions(rolled_back=0)
 # Alert and severity, whether it fires, and at which metrics: a value that stays, or a first value
 # with its growth per minute. `until` is the last minute that there is anything of.
@@ -161,6 +163,8 @@ CASES = [
     ("TurnpikeQuotaLeasesStarve critical", False, {UNDECIDED: 7, "turnpike_plans_cut_off": 0}),
     ("TurnpikeQuotaLeasesStarve critical", True, {UNDECIDED: "0+3"}),
     ("TurnpikeQuotaLeasesStarve critical", True, each("turnpike_plans_cut_off", 0, 1)),
+    ("TurnpikeClusterRejectsCallers critical", False, {UNAVAILABLE: 7, THROTTLED: "0+900"}),
+    ("TurnpikeClusterRejectsCallers critical", True, {UNAVAILABLE: "0+3"}),
     ("TurnpikeCanaryRolledBack warning", False, decisions(started=430, promoted=450)),
     ("TurnpikeCanaryRolledBack warning", False, decisions(started=200, rolled_back=300)),
     ("TurnpikeCanaryRolledBack warning", True, decisions(started=430, rolled_back=450)),

@@ -1,6 +1,6 @@
 //! What tags may be, and how answers show them.
 
-use turnpike_catalog::Catalog;
+use turnpike_catalog::{Catalog, Feature};
 use turnpike_control::system_tags;
 use turnpike_control::tag_limits::{MAX_KEY, MAX_TAGS, MAX_VALUE, RESERVED};
 use turnpike_control::wire::{Error, Input, Members};
@@ -14,7 +14,6 @@ use turnpike_model::rest::{
     TransferMode, USAGE_IDENTIFIER_TAG, UsageIdentifier, holder_limit,
 };
 use turnpike_rollouts::plan::Plan;
-use turnpike_upgrade::members::require_upgraded;
 
 /// The tags of an API that change its next deployment, each with its values.
 pub(crate) const DEPLOYED_TAGS: [(&str, &[&str]); 2] =
@@ -60,20 +59,17 @@ pub(super) fn check_of_stage(tags: &Strings) -> Result<(), Error> {
 /// Rejects a tag with settings that the release of some node lacks. As the leader, that node
 /// could not parse the plan, and would serve new deployments without a rollout.
 pub(crate) async fn check_releases(catalog: &Catalog, tags: &Strings) -> Result<(), Error> {
-    let Some(Ok(plan)) = tags.get(ROLLOUT_TAG).map(|plan| Plan::of_tag(plan)) else {
+    let Some(feature) = tags.get(ROLLOUT_TAG).and_then(|tag| Plan::newest_feature_of_tag(tag))
+    else {
         return Ok(());
     };
-    let is_named = |name: &&str| tags[ROLLOUT_TAG].contains(&format!("{name}="));
-    if let Some(setting) = ["max-outcome-shift", "mirror-values"].into_iter().find(is_named) {
-        require_upgraded(catalog.cluster(), setting).await.map_err(Error::conflict)?;
-    }
-    let is_new = plan.mirror.is_some() || tags[ROLLOUT_TAG].contains("max-slowdown=");
-    match is_new {
-        true => turnpike_rollouts::check_releases(catalog.cluster()).await.map_err(|error| {
-            Error::bad_request(format!("Invalid value of tag '{ROLLOUT_TAG}': {error}"))
-        }),
-        false => Ok(()),
-    }
+    catalog.require(feature).await.map_err(|missing| match feature {
+        // Released versions respond with different statuses, on which scripts may rely.
+        Feature::MIRROR_STEPS => {
+            Error::bad_request(format!("Invalid value of tag '{ROLLOUT_TAG}': {missing}"))
+        }
+        _ => Error::conflict(missing),
+    })
 }
 
 /// Rejects a change of an API's tag that a member of an earlier release would ignore.
@@ -82,11 +78,15 @@ pub(crate) async fn check_upgraded(
     tags: &Strings,
     stored: &Strings,
 ) -> Result<(), Error> {
-    let is_set = |name: &&str| tags.get(*name).is_some_and(|it| Some(it) != stored.get(*name));
-    let Some(name) = DEPLOYED_TAGS.map(|(name, _)| name).into_iter().find(is_set) else {
-        return Ok(());
-    };
-    require_upgraded(catalog.cluster(), &format!("the tag {name}")).await.map_err(Error::conflict)
+    for (name, feature) in [
+        (BEHAVIOR_TAG, Feature::BEHAVIOR_VERSIONS),
+        (TRANSFER_MODE_TAG, Feature::STREAMED_RESPONSES),
+    ] {
+        if tags.get(name).is_some_and(|value| Some(value) != stored.get(name)) {
+            catalog.require(feature).await.map_err(Error::conflict)?;
+        }
+    }
+    Ok(())
 }
 
 /// An HTTP API may have these tags: one of them names features.
@@ -141,16 +141,14 @@ pub(crate) async fn check_socket_tags(
     tags: &Strings,
     stored: Option<&Strings>,
 ) -> Result<(), Error> {
-    for (name, is_supported, apis) in
-        [(RESUME_TAG, is_websocket, "WebSocket"), (PASSTHROUGH_TAG, !is_websocket, "REST and HTTP")]
-    {
+    for (name, feature, is_supported, apis) in [
+        (RESUME_TAG, Feature::RESUMABLE_CONNECTIONS, is_websocket, "WebSocket"),
+        (PASSTHROUGH_TAG, Feature::PASS_THROUGH, !is_websocket, "REST and HTTP"),
+    ] {
         let stored = stored.and_then(|stored| stored.get(name));
         match tags.get(name).filter(|value| Some(*value) != stored).map(String::as_str) {
             None | Some("off") => Ok(()),
-            Some("on") if is_supported => {
-                let setting = format!("the tag {name}");
-                require_upgraded(catalog.cluster(), &setting).await.map_err(Error::conflict)
-            }
+            Some("on") if is_supported => catalog.require(feature).await.map_err(Error::conflict),
             Some("on") => Err(Error::bad_request(format!(
                 "The tag '{name}' is supported only for stages of {apis} APIs. Remove it"
             ))),

@@ -11,14 +11,13 @@ use super::vpc_links::rely_on_link;
 use super::{Target, check_number, expressions, find_api, find_in, http_integrations};
 use crate::apigateway::integrations::{check_call, check_millis};
 use crate::definition::integrations::{DEFAULT_HTTP_TIMEOUT, DEFAULT_TIMEOUT};
-use turnpike_catalog::keys;
+use turnpike_catalog::{Feature, keys};
 use turnpike_control::wire::{Answer, Error, Input, Members};
 use turnpike_model::http::{Api, Integration, Protocol, Subtype};
 use turnpike_model::id::{ApiId, IntegrationId};
 use turnpike_model::rest::{
     ConnectionType, ContentHandling, IntegrationType, Passthrough, Strings, TransferMode,
 };
-use turnpike_upgrade::members::require_upgraded;
 
 const WHAT: &str = "Integration";
 /// Maximum number of integrations of an API: AWS's limit.
@@ -94,8 +93,7 @@ impl Target<'_> {
         {
             return Ok(());
         }
-        let cluster = self.control.catalog.cluster();
-        require_upgraded(cluster, "responseTransferMode").await.map_err(Error::conflict)
+        self.require(Feature::STREAMED_RESPONSES).await
     }
 
     /// Its integration responses go with it.

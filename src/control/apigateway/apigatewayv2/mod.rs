@@ -44,7 +44,7 @@ use serde_json::Value;
 use crate::apigateway;
 use crate::counts::check_room;
 use crate::gateway_call::GatewayCall;
-use turnpike_catalog::{Document, Documents, Edit, Key, Prefix, Stored, keys};
+use turnpike_catalog::{Document, Documents, Edit, Feature, Key, Prefix, Stored, keys};
 use turnpike_control::access::Needs;
 use turnpike_control::protocols::Rest;
 use turnpike_control::wire::{Answer, Error, Members, Page};
@@ -67,8 +67,6 @@ pub static SERVICE: Service = Service {
     ..apigateway::SERVICE
 };
 
-/// The release level from which on all nodes know routing rules, HTTP APIs, VPC links and portals.
-const LEVEL: u32 = 2;
 const MISSING_STAGE: &str = "Invalid stage identifier specified";
 
 /// The permissions of all operations of this plane.
@@ -117,15 +115,9 @@ impl Target<'_> {
         Ok(response)
     }
 
-    /// Refuses to create `what` while some nodes would misread it.
-    fn require_level(&self, what: &str) -> Result<(), Error> {
-        match self.control.catalog.level() >= LEVEL {
-            true => Ok(()),
-            false => Err(Error::conflict(format!(
-                "Some nodes run an earlier release that does not support {what}. Upgrade all nodes \
-                 first."
-            ))),
-        }
+    /// Rejects a call that needs a feature which some nodes lack.
+    async fn require(&self, feature: Feature) -> Result<(), Error> {
+        self.control.catalog.require(feature).await.map_err(Error::conflict)
     }
 
     /// The API that a call is about: its protocol and its tags say what its parts may be.

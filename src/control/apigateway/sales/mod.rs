@@ -8,7 +8,7 @@ use futures_util::future::LocalBoxFuture;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use turnpike_catalog::keys;
+use turnpike_catalog::{Feature, keys};
 use turnpike_control::Control;
 use turnpike_control::access::Need;
 use turnpike_control::wire::{Answer, Call, Error, Input};
@@ -158,13 +158,12 @@ impl<'a> SellerCall<'a> {
         if !matches!(operation, SellerOperation::Offer | SellerOperation::Invite) {
             return Ok(());
         }
-        let outdated =
-            turnpike_services::wafv2::outdated_nodes(self.control.catalog.cluster()).await;
-        outdated.first().map_or(Ok(()), |node| {
-            Err(Error::conflict(format!(
-                "Node {node} runs a release without portals, and would reject customers' keys. \
-                 Upgrade all nodes, and then try again."
-            )))
+        self.control.catalog.require(Feature::PORTAL_SALES).await.map_err(|missing| {
+            Error::conflict(format!(
+                "Node {} runs a release without portals, and would reject customers' keys. {}",
+                missing.nodes()[0],
+                missing.remedy()
+            ))
         })
     }
 
@@ -189,9 +188,8 @@ impl<'a> SellerCall<'a> {
         Need::new(action, arn).with_tags(tags, &Strings::new(), &[]).check(self.caller)
     }
 
-    async fn require_upgraded(&self, setting: &str) -> Result<(), Error> {
-        let cluster = self.control.catalog.cluster();
-        turnpike_upgrade::members::require_upgraded(cluster, setting).await.map_err(Error::conflict)
+    async fn require(&self, feature: Feature) -> Result<(), Error> {
+        self.control.catalog.require(feature).await.map_err(Error::conflict)
     }
 
     fn body<T: DeserializeOwned>(&self) -> Result<T, Error> {

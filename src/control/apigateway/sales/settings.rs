@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::{Outcome, SellerCall, show};
 use turnpike_aws::client::issuers::open_id::Endpoints;
-use turnpike_catalog::keys;
+use turnpike_catalog::{Feature, keys};
 use turnpike_control::wire::Error;
 use turnpike_sales::{ProviderChange, Sales, SettingsChange, Terms, WebhookChange};
 
@@ -67,7 +67,7 @@ impl SellerCall<'_> {
         if let Some(Some(webhook)) = &input.webhook {
             self.control.authorize_own(self.caller, "CallWebhook", "/webhooks")?;
             if webhook.events.is_some() {
-                self.require_upgraded("a webhook's list of events").await?;
+                self.require(Feature::WEBHOOK_EVENTS).await?;
             }
         }
         let provider = |ProviderInput { issuer, client_id, client_secret }| ProviderChange {
@@ -136,7 +136,7 @@ impl SellerCall<'_> {
             // A new price must not give a paid plan away.
             let offers = sales.offers(self.portal)?;
             is_kept = offers.iter().any(|it| it.plan.id == self.plan && it.terms.requires_approval);
-            self.require_upgraded("an offer's price and checkout URL").await?;
+            self.require(Feature::OFFER_PRICES).await?;
         }
         let warning = self.check_plan()?;
         if dry_run {

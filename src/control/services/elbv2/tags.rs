@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::input::Parameters;
 use super::{Output, Target, limits};
-use turnpike_catalog::{Edit, keys};
+use turnpike_catalog::{Edit, Feature, keys};
 use turnpike_control::system_tags;
 use turnpike_control::tag_limits::MAX_TAGS;
 use turnpike_control::tags::{TagChange, TagRules};
@@ -16,7 +16,6 @@ use turnpike_control::wire::query::Form;
 use turnpike_control::wire::typed::tag_list;
 use turnpike_model::balancer::{POOL_TAG_PREFIX, PoolSettings, ResourceKind, ResourceName};
 use turnpike_model::rest::Strings;
-use turnpike_upgrade::members::require_upgraded;
 
 const RULES: TagRules = TagRules {
     invalid: Error::validation,
@@ -59,16 +58,16 @@ impl Target<'_> {
     pub(super) async fn check_pool_settings(&self) -> Result<(), Error> {
         let added = changes(self.form)?.added;
         PoolSettings::of_tags(&added).map_err(Error::validation)?;
-        let Some(key) = added.keys().find(|key| key.starts_with(POOL_TAG_PREFIX)) else {
-            return Ok(());
-        };
-        self.require_upgraded(&format!("the tag {key}")).await
+        if added.keys().any(|key| key.starts_with(POOL_TAG_PREFIX)) {
+            self.require(Feature::POOL_SETTINGS).await?;
+        }
+        Ok(())
     }
 
     /// Rejects a setting that a member of an earlier release would ignore.
-    pub(super) async fn require_upgraded(&self, setting: &str) -> Result<(), Error> {
-        let upgraded = require_upgraded(self.catalog.cluster(), setting).await;
-        upgraded.map_err(|message| told("InvalidConfigurationRequest", message))
+    pub(super) async fn require(&self, feature: Feature) -> Result<(), Error> {
+        let supported = self.catalog.require(feature).await;
+        supported.map_err(|missing| told("InvalidConfigurationRequest", missing))
     }
 
     /// The tags of a resource; none if it does not exist.

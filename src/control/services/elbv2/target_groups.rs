@@ -8,7 +8,7 @@ use super::attributes::Table;
 use super::documents::{new_id, not_found};
 use super::input::{Parameters, invalid, missing, unsupported};
 use super::{Output, Target, health_checks, limits, tags};
-use turnpike_catalog::{Edit, keys};
+use turnpike_catalog::{Edit, Feature, keys};
 use turnpike_control::wire::aws_json::told;
 use turnpike_control::wire::{Error, if_found};
 use turnpike_model::balancer::{
@@ -28,8 +28,7 @@ impl Target<'_> {
         let new = self.read_group()?;
         self.check_pool_settings().await?;
         if !new.protocol_version.is_default() {
-            self.require_upgraded(&format!("the protocol version {}", new.protocol_version))
-                .await?;
+            self.require(Feature::POOL_PROTOCOLS).await?;
         }
         let key = keys::target_group(&new.name);
         self.change(|| {
@@ -155,7 +154,7 @@ impl Target<'_> {
             .iter()
             .any(|it| it.text("Key") == attribute::STICKINESS && it.text("Value") == "true")
         {
-            self.require_upgraded("stickiness").await?;
+            self.require(Feature::STICKINESS).await?;
         }
         self.change_group(|group| {
             let output =

@@ -29,7 +29,7 @@ pub(crate) mod trust;
 mod unserved;
 mod users;
 
-use turnpike_catalog::{Documents, Edit};
+use turnpike_catalog::{Documents, Edit, Feature};
 use turnpike_control::bodies::{Expected, Format};
 use turnpike_control::protocols::Query;
 use turnpike_control::wire::query::{Form, Output, Protocol};
@@ -42,9 +42,6 @@ use turnpike_identity::sigv4::{self, Refusal};
 use entities::Entity;
 
 pub(crate) use tags::read as read_tags;
-
-/// The release level from which on all nodes know users, groups, roles and policies.
-const LEVEL: u32 = 2;
 
 /// The body of a call of IAM or STS: a policy may have 131,072 characters, each of which may need six
 /// bytes in a form.
@@ -122,12 +119,7 @@ impl<'a> Target<'a> {
     /// Commits a change; returns the index of the commit. Nodes of earlier releases would refuse
     /// whoever it lets in, so they have to be replaced first.
     async fn commit(&self, edit: Edit) -> Result<u64, Error> {
-        if self.control.catalog.level() < LEVEL {
-            return Err(Error::conflict(
-                "Some nodes run an earlier release that does not support users and roles. Upgrade \
-                 all nodes first.",
-            ));
-        }
+        self.control.catalog.require(Feature::IDENTITIES).await.map_err(Error::conflict)?;
         if let Some(text) =
             self.form.get("PolicyDocument").or(self.form.get("AssumeRolePolicyDocument"))
         {

@@ -5,10 +5,9 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use serde_json::json;
 
 use super::batch;
-use turnpike_catalog::Edit;
+use turnpike_catalog::{Edit, Feature};
 use turnpike_control::Control;
 use turnpike_control::wire::{Answer, Call, Error};
-use turnpike_upgrade::members::require_upgraded;
 
 /// Lists the kinds of documents, with the names of the resources of the kinds in `names`.
 pub async fn inventory(control: &Control, call: &Call) -> Result<Answer, Error> {
@@ -31,9 +30,7 @@ pub async fn export_documents(control: &Control, call: &Call) -> Result<Answer, 
 /// checks that others would be accepted.
 pub async fn import_documents(control: &Control, call: &Call) -> Result<Answer, Error> {
     let catalog = &control.catalog;
-    require_upgraded(catalog.cluster(), "parts of imported documents")
-        .await
-        .map_err(Error::conflict)?;
+    catalog.require(Feature::DOCUMENT_IMPORTS).await.map_err(Error::conflict)?;
     if call.body.trim_ascii() == b"{}" {
         return Ok(Answer::json(200, json!({})));
     }

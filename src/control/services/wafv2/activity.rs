@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use turnpike_cluster::{Cluster, Message, NodeId};
+use turnpike_cluster::{Cluster, Message};
 
 use super::errors::{invalid, not_found};
 use super::{Output, Target, documents};
@@ -99,15 +99,6 @@ where
     let replies =
         cluster.ask_each(&cluster.other_ids(), query, RESPONSE_TIMEOUT).await.into_values();
     replies.flat_map(|json| serde_json::from_str::<Vec<T>>(&json).unwrap_or_default()).collect()
-}
-
-/// The members that respond, and whose release ignores web ACLs and portals. The release level
-/// does not distinguish them, but they do not know this module's messages.
-pub async fn outdated_nodes(cluster: &Cluster) -> Vec<NodeId> {
-    cluster
-        .ask_each(&cluster.other_ids(), &GetSamples::default(), RESPONSE_TIMEOUT)
-        .await
-        .outdated()
 }
 
 /// Returns the time in seconds since 1970.

@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 
 use super::documents::{self, key};
 use super::errors::{in_use, invalid, not_found};
-use super::{Output, Target, activity};
-use turnpike_catalog::{Documents, Edit, Key, Stored, keys};
+use super::{Output, Target};
+use turnpike_catalog::{Documents, Edit, Feature, Key, Stored, keys};
 use turnpike_control::wire::Error;
 use turnpike_control::wire::aws_json::told;
 use turnpike_model::arn::{self, Taggable};
@@ -119,13 +119,8 @@ impl Target<'_> {
     /// Replaces the stage's web ACL, if it has one.
     pub(super) async fn associate(&self) -> Output {
         let (stage, arn) = (self.stage()?, self.input.required::<String>("WebACLArn")?);
-        if let Some(node) = activity::outdated_nodes(self.catalog.cluster()).await.first() {
-            let message = format!(
-                "Node {node} runs a release without web ACLs, and would serve requests without \
-                 inspecting them. Upgrade all nodes, and then associate the web ACL."
-            );
-            return Err(told("WAFInvalidOperationException", message));
-        }
+        let supported = self.catalog.require(Feature::WEB_ACLS).await;
+        supported.map_err(|missing| told("WAFInvalidOperationException", missing))?;
         let nodes = self.nodes().await;
         self.change(|| {
             let (found, (edit, _)) = (self.find(Kind::WebAcl, &arn)?, self.association(&stage)?);

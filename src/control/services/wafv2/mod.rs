@@ -35,7 +35,6 @@ use turnpike_identity::sigv4;
 use turnpike_model::waf::Kind;
 use turnpike_waf::Activity;
 
-pub use activity::outdated_nodes;
 pub use counted::counted;
 pub use status::status;
 
@@ -107,7 +106,7 @@ impl<'a> Target<'a> {
         if self.kind() == Kind::IpSet {
             return nodes::Nodes::default();
         }
-        nodes::Nodes::ask(self.catalog.cluster(), &self.state.activity.geo).await
+        nodes::Nodes::ask(self.catalog, &self.state.activity.geo).await
     }
 
     /// Commits the edit that `decide` returns, and waits until every live node has applied it.

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use serde_json::json;
+use turnpike_catalog::{Catalog, Feature, MissingFeature};
 use turnpike_cluster::{Cluster, Message, NodeId};
 
 use turnpike_model::waf::Edition;
@@ -44,17 +45,18 @@ pub(super) fn serve(cluster: &Cluster, geo: Arc<Geo>) {
 #[derive(Default)]
 pub(super) struct Nodes {
     pub(super) current: Vec<(NodeId, Abilities)>,
-    /// Those with a release before 0.4.0.
-    pub(super) outdated: Vec<NodeId>,
+    /// The members whose release cannot evaluate all rules, whether they respond or not.
+    pub(super) missing: Option<MissingFeature>,
 }
 
 impl Nodes {
-    pub(super) async fn ask(cluster: &Cluster, geo: &Geo) -> Self {
+    pub(super) async fn ask(catalog: &Catalog, geo: &Geo) -> Self {
+        let cluster = catalog.cluster();
+        let missing = catalog.require(Feature::MANAGED_RULES).await.err();
         let replies = cluster.ask_each(&cluster.other_ids(), &GetAbilities, TIMEOUT).await;
-        let outdated = replies.outdated();
         let mut current = replies.read(|json| serde_json::from_str(&json).ok()).found;
         current.insert(0, (cluster.id(), Abilities::own(geo)));
-        Self { current, outdated }
+        Self { current, missing }
     }
 
     fn without_geo(&self) -> Option<NodeId> {
@@ -64,7 +66,7 @@ impl Nodes {
     /// The edition of a definition that is saved now. One node must not weaken a definition that had
     /// a `previous` edition.
     pub(super) fn edition(&self, previous: Option<Edition>) -> Option<Edition> {
-        if !self.outdated.is_empty() {
+        if self.missing.is_some() {
             return previous;
         }
         let signatures = self.current.iter().map(|(_, it)| it.signatures).min()?;
@@ -76,11 +78,9 @@ impl Nodes {
     /// The remedy for a rule that uses this feature, as a sentence.
     pub(super) fn remedy(&self, feature: &str, counts: bool) -> Option<String> {
         let is_geo = feature.contains("GeoMatchStatement");
-        Some(match (self.outdated.first(), self.without_geo()) {
+        Some(match (&self.missing, self.without_geo()) {
             _ if !is_geo && !counts => return None,
-            (Some(node), _) => {
-                format!("Node {node} runs a release before 0.4.0; upgrade all nodes.")
-            }
+            (Some(missing), _) => missing.to_string(),
             (_, Some(node)) if is_geo => format!(
                 "Node {node} has no geo database; start all nodes with `--geo-database FILE`."
             ),

@@ -5,8 +5,8 @@ use serde_json::{Value, json};
 
 use super::kinds::noun;
 use super::nodes::Nodes;
-use super::{State, activity, associations, documents};
-use turnpike_catalog::Catalog;
+use super::{State, associations, documents};
+use turnpike_catalog::{Catalog, Feature};
 use turnpike_control::Control;
 use turnpike_control::wire::{Answer, Error};
 use turnpike_model::waf::Kind;
@@ -39,21 +39,18 @@ pub fn status(control: &Control) -> LocalBoxFuture<'_, Result<Answer, Error>> {
                 "error": report.err().map(|why| why.to_string()),
             }));
         }
-        let cluster = catalog.cluster();
-        let (outdated, nodes) = tokio::join!(
-            activity::outdated_nodes(cluster),
-            Nodes::ask(cluster, &state.activity.geo)
-        );
+        let outdated = catalog.require(Feature::WEB_ACLS).await.err().map(|it| it.nodes());
+        let nodes = Nodes::ask(catalog, &state.activity.geo).await;
         let databases = nodes
             .current
             .iter()
             .map(|(node, it)| json!({"node": node, "built": it.geo.built, "error": it.geo.error}));
         let status = json!({
             "webAcls": shown,
-            "outdatedNodes": outdated,
+            "outdatedNodes": outdated.unwrap_or_default(),
             "outdatedPatterns": outdated_patterns(catalog)?,
             "geoDatabases": Value::from_iter(databases),
-            "earlierNodes": nodes.outdated,
+            "earlierNodes": nodes.missing.map(|it| it.nodes()).unwrap_or_default(),
         });
         Ok(Answer::json(200, status))
     })

@@ -241,6 +241,10 @@ fn inspect(
     outcome.context_mut().is_allowed_by_acl = Some(matches!(action, Action::Allow(_)));
     if let Action::Block(response) = action {
         let reason = format!("rule {name} of the web ACL {} blocked the request", shared.name);
+        if inspection.is_limited_to_share(&acl.rules[decided]) {
+            let reason = format!("{reason} below its limit, because this node has no majority");
+            return Err(Refusal::filtered(reason, response.clone()).caused_by_cluster());
+        }
         return Err(Refusal::filtered(reason, response.clone()));
     }
     // Backends trust these headers, so callers must not be able to send them.

@@ -21,6 +21,7 @@ pub struct Refusal(Box<(Details, Origin)>);
 #[derive(Debug, Default)]
 struct Origin {
     cause: Option<Cause>,
+    is_caused_by_cluster: bool,
     backend: Option<String>,
     stage: Option<([String; 2], BehaviorVersion)>,
     logged: Option<String>,
@@ -88,6 +89,12 @@ impl Refusal {
         self
     }
 
+    /// Marks the refusal as the fault of the cluster. The caller's response stays the same.
+    pub(crate) fn caused_by_cluster(mut self) -> Self {
+        self.0.1.is_caused_by_cluster = true;
+        self
+    }
+
     /// Why the integration failed, if it did.
     pub fn cause(&self) -> Option<Cause> {
         self.0.1.cause
@@ -143,6 +150,7 @@ impl Refusal {
     /// The type of the response, for metrics and traces.
     pub(crate) fn response_type(&self) -> ResponseType {
         match (self.response, self.status.as_u16()) {
+            _ if self.0.1.is_caused_by_cluster => ResponseType::ClusterUnavailable,
             (Some(kind), _) => ResponseType::Gateway(kind),
             (None, 403) => ResponseType::Forbidden,
             (None, Self::CALLER_LEFT) => ResponseType::ClientClosed,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 
-use crate::usage::{RefillTime, SharedThrottle, ThrottleCounter};
+use crate::usage::{RefillTime, SharedThrottle, Shortage, ThrottleCounter};
 
 /// A token bucket.
 pub struct Bucket {
@@ -58,18 +58,16 @@ impl Bucket {
     }
 
     /// Takes a token in the scope that the cluster is set to, and then one of the account's. The
-    /// error is the bucket that was empty.
+    /// error is the bucket that was empty, with the reason.
     #[inline]
-    pub(crate) async fn admit(&self) -> Result<(), &Self> {
+    pub(crate) async fn admit(&self) -> Result<(), (&Self, Shortage)> {
         let mut next = Some(self);
         while let Some(bucket) = next {
-            let is_taken = match &bucket.shared {
+            let taken = match &bucket.shared {
                 Some((counter, shared)) if counter.is_shared() => counter.take(shared).await,
-                _ => bucket.take(),
+                _ => bucket.take().then_some(()).ok_or(Shortage::Limit),
             };
-            if !is_taken {
-                return Err(bucket);
-            }
+            taken.map_err(|shortage| (bucket, shortage))?;
             next = bucket.account.as_deref();
         }
         Ok(())

@@ -77,9 +77,9 @@ pub(super) struct Withdraw(pub(super) ApiKeyId);
 #[rtype(result = "()")]
 pub(super) struct Resume(pub(super) ApiKeyId);
 
-/// Gives back all tokens of the plan, and stops the actor.
+/// Gives back all tokens of the plan, and stops the actor. Returns whether all usage is recorded.
 #[derive(Message)]
-#[rtype(result = "()")]
+#[rtype(result = "bool")]
 pub(super) struct Close;
 
 /// Asks for the actor's state.
@@ -307,7 +307,7 @@ impl Handler<Resume> for PlanActor {
 }
 
 impl Handler<Close> for PlanActor {
-    type Result = ResponseActFuture<Self, ()>;
+    type Result = ResponseActFuture<Self, bool>;
 
     fn handle(&mut self, _: Close, context: &mut Self::Context) -> Self::Result {
         self.read_inbox(context);
@@ -316,7 +316,7 @@ impl Handler<Close> for PlanActor {
             let own = context.address();
             let again = async move {
                 tokio::time::sleep(RETRY_DELAY).await;
-                let _ = own.send(Close).await;
+                own.send(Close).await.unwrap_or(false)
             };
             return Box::pin(again.into_actor(self));
         }
@@ -327,14 +327,17 @@ impl Handler<Close> for PlanActor {
             .unwrap_or_default();
         let plan = self.plan.clone();
         let recording = async move {
-            let Some(store) = store else { return };
-            if !(Ledger { store: &*store, plan: &plan }).record_last(last).await {
+            let Some(store) = store else { return false };
+            let is_recorded = Ledger { store: &*store, plan: &plan }.record_last(last).await;
+            if !is_recorded {
                 tracing::warn!(%plan, "timed out while recording a usage plan's final usage");
             }
+            is_recorded
         };
-        Box::pin(
-            recording.into_actor(self).map(|(), _, context: &mut Context<Self>| context.stop()),
-        )
+        Box::pin(recording.into_actor(self).map(|is_recorded, _, context: &mut Context<Self>| {
+            context.stop();
+            is_recorded
+        }))
     }
 }
 

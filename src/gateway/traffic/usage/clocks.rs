@@ -13,8 +13,10 @@ pub(super) type Offset = i64;
 pub(super) struct ClockReplies {
     /// How far each clock is ahead of this node's, and the day by that node's calendar.
     pub(super) answers: Vec<(Offset, Day)>,
-    /// Number of nodes that were asked, whether they answered or not, and the node that asked.
+    /// Number of voters, whether they answered or not.
     pub(super) members: usize,
+    /// Whether the node that asked is a learner, whose own clock has no say.
+    pub(super) is_learner: bool,
 }
 
 /// The value that a majority of the members agrees on, from what nodes say, the one that asks among

@@ -12,7 +12,7 @@ use super::local_tokens::LocalTokens;
 use super::shared_bucket::{Draw, LastLevel, SharedBucket, TOKEN_LIFETIME};
 
 /// Asks a bucket's owner for tokens.
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub(super) struct DrawTokens {
     pub(super) bucket: String,
     /// Tokens that the asking node has not spent.
@@ -26,7 +26,7 @@ pub(super) struct DrawTokens {
 }
 
 /// Asks for the tokens of a throttle. Nodes of 0.2.0 do not know this message.
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct DrawThrottle {
     pub(super) tokens: DrawTokens,
     /// Requests that wait for this draw, and spend their tokens immediately.

@@ -18,7 +18,7 @@ use super::last_use::UseTracker;
 use super::leased_tokens::Taken;
 use super::limits::{Limits, Rate};
 use super::local_quota::LocalQuota;
-use super::local_tokens::LocalTokens;
+use super::local_tokens::{LocalTokens, Shortage};
 use super::rate_limiter::RateLimiter;
 use super::shared_bucket::TOKEN_LIFETIME;
 use super::waiters::Waiter;
@@ -102,6 +102,8 @@ pub struct Exceeded {
     pub rate: f64,
     /// Requests that are let through at once.
     pub burst: i64,
+    /// Whether the caller or the cluster is at fault.
+    pub shortage: Shortage,
 }
 
 /// Why a request could not be counted against a quota.
@@ -372,11 +374,13 @@ impl KeyAccess {
     /// Source: docs/internals/aws/requests.md#throttling.
     pub async fn pass(&self, resource: &str, verb: Verb) -> Result<(), Exceeded> {
         let Some(tokens) = self.tokens(resource, verb) else { return Ok(()) };
-        if self.plan_key.limiter.take(tokens).await {
-            return Ok(());
+        let Err(shortage) = self.plan_key.limiter.take(tokens).await else { return Ok(()) };
+        let metrics = &self.plan_key.quota.limits.load().metrics;
+        match shortage {
+            Shortage::Limit => metrics.throttled(),
+            Shortage::Cluster => metrics.unavailable(),
         }
-        self.plan_key.quota.limits.load().metrics.throttled();
-        Err(Exceeded { rate: tokens.rate.per_second, burst: tokens.rate.burst })
+        Err(Exceeded { rate: tokens.rate.per_second, burst: tokens.rate.burst, shortage })
     }
 
     /// Counts a request against the quota, if the plan has one. Waits for a moment where this node

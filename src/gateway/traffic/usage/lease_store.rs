@@ -10,7 +10,7 @@ pub(super) trait LeaseStore {
     /// This node's id.
     fn node(&self) -> u64;
 
-    /// Number of members of the cluster.
+    /// Number of members that have a share of each limit.
     fn nodes(&self) -> u64;
 
     /// Whether a node is a member of the cluster.

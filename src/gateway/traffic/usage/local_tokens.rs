@@ -8,10 +8,20 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use super::limits::Rate;
+use super::refill_time::RefillTime;
 use super::shared_bucket::TOKEN_LIFETIME;
 
 /// Time that drawn tokens should last, in seconds.
 const DRAW_AHEAD: f64 = 0.2;
+
+/// Why a request got no token of a rate.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Shortage {
+    /// The callers have exceeded the limit.
+    Limit,
+    /// A part of the limit is unavailable, because this node cannot reach other members.
+    Cluster,
+}
 
 /// One key's tokens on this node, for one of its rates. Times are in nanoseconds since the rate
 /// limiter's start.
@@ -31,6 +41,10 @@ pub(super) struct LocalTokens {
     wanted: AtomicU64,
     /// The owner's process that tokens were drawn from last, the level that was left, and when.
     pub(super) last_level: Mutex<Option<(u64, f64, Instant)>>,
+    /// Whether the last draw failed.
+    pub(super) is_cut_off: AtomicBool,
+    /// The part of the rate that this node's side of the cluster cannot use.
+    withheld: RefillTime,
     is_drawing: AtomicBool,
     /// Notifies waiting requests that an attempt to draw has ended.
     pub(super) drawing_ended: Notify,
@@ -49,6 +63,8 @@ impl LocalTokens {
             empty_until: AtomicU64::new(0),
             wanted: AtomicU64::new(1),
             last_level: Mutex::default(),
+            is_cut_off: AtomicBool::new(false),
+            withheld: RefillTime::default(),
             is_drawing: AtomicBool::new(false),
             drawing_ended: Notify::new(),
             waiting: AtomicUsize::new(0),
@@ -65,6 +81,17 @@ impl LocalTokens {
         }
         let fewer = |tokens: u64| tokens.checked_sub(1);
         self.tokens.fetch_update(Ordering::AcqRel, Ordering::Acquire, fewer).is_ok()
+    }
+
+    /// Why a request got no token while only a `share` of the rate was available. The cluster is at
+    /// fault if the rest of the rate would have let the request pass.
+    pub(super) fn shortage(&self, share: f64, now: u64) -> Shortage {
+        let (Rate { per_second, burst }, rest) = (self.rate, 1.0 - share);
+        if self.withheld.take(per_second * rest, (burst as f64 * rest).ceil() as i64, now) {
+            Shortage::Cluster
+        } else {
+            Shortage::Limit
+        }
     }
 
     /// How many tokens to ask for, given the time since the last ones were requested: twice as many,
@@ -118,6 +145,18 @@ mod tests {
         assert_eq!(draws, [2, 4, 8, 16, 20, 20, 10, 5]);
         let slow = LocalTokens::new(String::new(), Rate { per_second: 0.1, burst: 1 });
         assert_eq!(slow.next_draw(Duration::ZERO), 1);
+    }
+
+    #[test]
+    fn the_cluster_is_blamed_only_for_the_part_of_a_rate_that_it_withholds() {
+        // The available share, the rate and the burst; of 100 rejections, those blamed on the cluster.
+        for (share, per_second, burst, expected) in
+            [(1.0, 10.0, 10, 0), (0.0, 10.0, 10, 10), (0.5, 10.0, 10, 5), (0.0, 0.0, 0, 0)]
+        {
+            let local = LocalTokens::new(String::new(), Rate { per_second, burst });
+            let blamed = (0..100).filter(|_| local.shortage(share, 0) == Shortage::Cluster);
+            assert_eq!(blamed.count(), expected, "{share} of {per_second}");
+        }
     }
 
     #[test]

@@ -71,6 +71,7 @@ pub(crate) use allowance::Allowance;
 pub(crate) use enrollment::{Holder, NotEnrolled};
 pub use key_access::{Denied, Exceeded, KeyAccess};
 pub use key_cache::KeyCache;
+pub use local_tokens::Shortage;
 pub(crate) use refill_time::RefillTime;
 pub use registry::{PlanRegistry, Settings};
 pub use rule_counts::exchange_rule_counts;

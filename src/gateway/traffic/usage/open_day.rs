@@ -2,7 +2,7 @@
 //! relies on that document.
 //!
 //! No node opens a day by its own clock. A node whose calendar says another day than the document
-//! asks all others, and changes the document to what a majority of the members says. So a node
+//! asks the voters, and changes the document to what a majority of them says. So a node
 //! whose clock is wrong, be it the leader, takes its leases of the same day as all others, whenever
 //! its clock was set and however long ago it was compared: a lease of another day fails when it is
 //! applied, by what is in the log alone. A new day begins a moment after midnight, when the first
@@ -28,11 +28,13 @@ pub(super) async fn agree<S: LeaseStore>(
 ) -> Result<Option<Offset>, turnpike_catalog::Error> {
     let reading = calendar.read();
     let replies = store.ask_clocks(reading).await;
-    let offsets = replies.answers.iter().map(|(offset, _)| *offset).chain([0]).collect();
+    let has_vote = !replies.is_learner;
+    let offsets = replies.answers.iter().map(|(offset, _)| *offset);
+    let offsets = offsets.chain(has_vote.then_some(0)).collect();
     let Some(ahead) = clocks::majority(offsets, replies.members, Some(0)) else { return Ok(None) };
     calendar.follow(reading, ahead);
     let own = calendar.today();
-    let days = replies.answers.iter().map(|(_, day)| *day).chain([own]).collect();
+    let days = replies.answers.iter().map(|(_, day)| *day).chain(has_vote.then_some(own)).collect();
     open(store, days, replies.members).await?;
     calendar.open.set(read(store)?.map(|found| found.value));
     calendar.open.others_asked(own);

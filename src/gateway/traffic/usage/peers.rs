@@ -38,11 +38,10 @@ impl Message for AskClock {
     type Reply = (u64, Day);
 }
 
-/// Asks the cluster's monitors for their time. In a small cluster those are all other nodes.
+/// Asks the other voters for their time.
 pub(super) async fn ask_clocks(cluster: &Cluster, reading: Reading) -> ClockReplies {
-    let mut others = cluster.monitor_ids();
-    others.retain(|node| *node != cluster.id());
-    let asked = others.iter().map(|&node| async move {
+    let voters = cluster.roster().voter_ids();
+    let asked = voters.iter().filter(|node| **node != cluster.id()).map(|&node| async move {
         let (theirs, day) = cluster.send(node, AskClock, REPLY_TIMEOUT).await.ok()?;
         // As in NTP, the other clock is taken to have been read halfway between call and answer.
         let own = reading.midpoint();
@@ -50,7 +49,7 @@ pub(super) async fn ask_clocks(cluster: &Cluster, reading: Reading) -> ClockRepl
         Some((ahead.unwrap_or(if own < theirs { Offset::MAX } else { Offset::MIN }), day))
     });
     let answers = join_all(asked.collect::<Vec<_>>()).await.into_iter().flatten().collect();
-    ClockReplies { answers, members: others.len() + 1 }
+    ClockReplies { answers, members: voters.len(), is_learner: !voters.contains(&cluster.id()) }
 }
 
 /// Asks all other nodes to give back tokens that they can spare. Returns whether one did.

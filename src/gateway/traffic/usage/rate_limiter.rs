@@ -11,20 +11,18 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep_until, timeout_at};
-use turnpike_cluster::{Cluster, Message, SendError};
+use turnpike_cluster::{Cluster, Message};
 
 use super::draw_messages::{DrawThrottle, DrawTokens, Drawn, Visit};
 use super::limits::Rate;
-use super::local_tokens::{Drawing, LocalTokens};
+use super::local_tokens::{Drawing, LocalTokens, Shortage};
 use super::membership::Membership;
 use super::shared_bucket::SharedBucket;
 use super::shared_throttle::Owners;
 use super::waiters::Waiter;
 
-/// Silence after which a node is taken for dead. Nodes hear of each other twice a second.
-///
-/// A node whose machine refuses connections is dead at once, until something is heard of it again.
-const DEAD_AFTER: Duration = Duration::from_millis(1500);
+/// Time for which a member that refuses connections, or is still starting, owns no buckets.
+const PASSED_OVER: Duration = Duration::from_millis(500);
 /// Timeout for an answer of a bucket's owner.
 const OWNER_TIMEOUT: Duration = Duration::from_millis(300);
 /// Delay before another attempt to reach a bucket's owner, which may be another node by then.
@@ -51,8 +49,8 @@ struct Inner {
     process: u64,
     buckets: Mutex<HashMap<String, SharedBucket>>,
     membership: ArcSwap<Membership>,
-    /// When nodes last refused a connection.
-    refused: Mutex<BTreeMap<u64, Instant>>,
+    /// When members were last found unable to own buckets, although they count as serving.
+    passed_over: Mutex<BTreeMap<u64, Instant>>,
 }
 
 impl RateLimiter {
@@ -70,14 +68,14 @@ impl RateLimiter {
         cluster: &Cluster,
         serve: fn(&Inner, u64, &M) -> Drawn,
     ) -> Self {
-        let membership = Membership::new(vec![cluster.id()], 1);
+        let membership = Membership::alone(cluster.id());
         let limiter = Self(Arc::new(Inner {
             cluster: cluster.clone(),
             started: Instant::now(),
             process: rand::random(),
             buckets: Mutex::default(),
             membership: ArcSwap::from_pointee(membership),
-            refused: Mutex::default(),
+            passed_over: Mutex::default(),
         }));
         let owner = Arc::downgrade(&limiter.0);
         cluster.receive(move |node, ask: M| {
@@ -98,7 +96,7 @@ impl RateLimiter {
         }
     }
 
-    /// Number of members, live or not.
+    /// Number of members that have a share of each limit.
     pub(super) fn nodes(&self) -> u64 {
         self.0.membership.load().size() as u64
     }
@@ -108,11 +106,24 @@ impl RateLimiter {
         self.0.cluster.allowance()
     }
 
-    /// Takes a token, and draws more where none is left. Returns whether the request may pass.
+    /// The share of each throttle that this node's side of the cluster has.
+    pub(super) fn share_of_throttles(&self) -> f64 {
+        self.0.membership.load().share(true)
+    }
+
+    /// Takes a token, and draws more where none is left.
     ///
     /// Waits for a while where the bucket's owner can't be reached.
-    pub(super) async fn take(&self, local: &LocalTokens) -> bool {
-        local.take(self.0.now()) || Box::pin(self.wait_for_token(local)).await
+    pub(super) async fn take(&self, local: &LocalTokens) -> Result<(), Shortage> {
+        if local.take(self.0.now()) || Box::pin(self.wait_for_token(local)).await {
+            return Ok(());
+        }
+        let share = if local.is_cut_off.load(Ordering::Acquire) {
+            0.0
+        } else {
+            self.0.membership.load().share(local.prefers_serving.load(Ordering::Relaxed))
+        };
+        Err(local.shortage(share, self.0.now()))
     }
 
     async fn wait_for_token(&self, local: &LocalTokens) -> bool {
@@ -145,21 +156,20 @@ impl RateLimiter {
     /// Draws tokens from the bucket's owner, be it this node. None if the owner did not answer.
     async fn draw(&self, local: &LocalTokens) -> Option<()> {
         let before = self.0.now();
-        let owner = self.0.membership.load().owner(&local.bucket);
         let mut ask = DrawTokens::next(local, before);
         let Rate { per_second, burst } = local.rate;
         let spare = per_second.min(burst as f64) * SPARE_SHARE / self.nodes() as f64;
         ask.wanted = ask.wanted.max(spare as u64);
-        let drawn = self.0.ask(owner, ask, Inner::draw).await?;
-        drawn.add_to(local, before, self.0.now());
+        let drawn = self.0.ask(&local.bucket, &ask, Inner::draw).await;
+        local.is_cut_off.store(drawn.is_none(), Ordering::Release);
+        drawn?.add_to(local, before, self.0.now());
         Some(())
     }
 }
 
 impl Owners for RateLimiter {
     async fn draw_throttle(&self, ask: DrawThrottle) -> Option<Drawn> {
-        let owner = self.0.membership.load().owner(&ask.tokens.bucket);
-        self.0.ask(owner, ask, Inner::draw_throttle).await
+        self.0.ask(&ask.tokens.bucket, &ask, Inner::draw_throttle).await
     }
 }
 
@@ -170,47 +180,45 @@ impl Inner {
     }
 
     fn refresh_membership(&self) {
-        let members = self.cluster.member_ids();
-        let refused = self.refused.lock().clone();
-        let is_live = |node: &u64| {
-            let silence = self.cluster.silence(*node).filter(|silence| *silence < DEAD_AFTER);
-            // A node that was heard of after it refused a connection is back.
-            silence.is_some_and(|silence| {
-                refused.get(node).is_none_or(|when| silence < when.elapsed())
-            })
-        };
-        let mut live: Vec<u64> = members.iter().copied().filter(is_live).collect();
-        let own = self.cluster.id();
-        if !live.contains(&own) {
-            live.push(own);
+        self.passed_over.lock().retain(|_, since| since.elapsed() < PASSED_OVER);
+        let roster = self.cluster.roster();
+        // A node that is joining or leaving is not in the roster, and keeps its last view.
+        if roster.get(self.cluster.id()).is_some() {
+            let members: Vec<_> = roster.members().iter().map(|it| (it.id, it.state)).collect();
+            let updated = self.membership.load().updated(&members, roster.has_majority());
+            self.membership.store(Arc::new(updated));
         }
-        live.sort_unstable();
-        if !self.membership.load().is(&live, members.len()) {
-            self.membership.store(Arc::new(Membership::new(live, members.len().max(1))));
-        }
-    }
-
-    /// Notes that an owner did not answer. If its process has ended, another node owns its buckets
-    /// at once; if it is silent, as soon as it has been silent for too long.
-    fn owner_failed(&self, node: u64, error: &SendError) {
-        if error.is_gone() {
-            self.refused.lock().insert(node, Instant::now());
-        }
-        self.refresh_membership();
     }
 
     /// Sends a request to a bucket's owner, or serves it if this node is the owner.
-    async fn ask<M: Message<Reply = Drawn> + Sync>(
+    ///
+    /// If the owner's process has ended or is still starting, the next node in the bucket's order takes
+    /// its place at once. All nodes find the same one. A silent owner is replaced when the roster says so.
+    async fn ask<M: Message<Reply = Drawn> + Clone + Sync>(
         &self,
-        owner: u64,
-        ask: M,
+        bucket: &str,
+        ask: &M,
         serve: fn(&Self, u64, &M) -> Drawn,
     ) -> Option<Drawn> {
-        if owner == self.cluster.id() {
-            return Some(serve(self, owner, &ask));
+        let members = self.membership.load().size();
+        for _ in 0..members {
+            let owner = {
+                let passed_over = self.passed_over.lock();
+                self.membership.load().owner(bucket, |node| !passed_over.contains_key(&node))?
+            };
+            if owner == self.cluster.id() {
+                return Some(serve(self, owner, ask));
+            }
+            match self.cluster.send(owner, ask.clone(), OWNER_TIMEOUT).await {
+                Ok(drawn) => return Some(drawn),
+                Err(error) if error.is_gone() || error.is_too_early() => {
+                    self.passed_over.lock().insert(owner, Instant::now());
+                }
+                Err(_) => break,
+            }
         }
-        let drawn = self.cluster.send(owner, ask, OWNER_TIMEOUT).await;
-        drawn.inspect_err(|error| self.owner_failed(owner, error)).ok()
+        self.refresh_membership();
+        None
     }
 
     fn draw(&self, node: u64, ask: &DrawTokens) -> Drawn {

@@ -288,17 +288,21 @@ impl PlanRegistry {
     }
 
     /// Gives back all tokens, as far as that is possible within a few seconds. Requests that come
-    /// later find none.
-    pub async fn close(&self) {
+    /// later find none. Returns whether this node has nothing left to record.
+    pub async fn close(&self) -> bool {
         let closing =
             self.shared.actors().into_iter().map(|actor| async move { actor.send(Close).await });
         let closing = join_all(closing.collect::<Vec<_>>());
         let keys: usize = self.shared.plans.lock().values().map(|plan| plan.keys.len()).sum();
         let within = self.time_to_return(keys);
-        if tokio::time::timeout(within, closing).await.is_err() {
+        let closed = tokio::time::timeout(within, closing).await;
+        if closed.is_err() {
             tracing::warn!("failed to return all unused quota tokens within {within:?}");
         }
         self.shared.save_leftovers();
+        let has_leftovers = self.shared.file.get().is_some_and(|file| file.exists());
+        // A deleted plan's actor has stopped, and has nothing to record.
+        !has_leftovers && closed.is_ok_and(|plans| plans.into_iter().all(|it| it.unwrap_or(true)))
     }
 }
 

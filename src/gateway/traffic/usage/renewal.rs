@@ -340,7 +340,7 @@ mod tests {
         }
 
         async fn ask_clocks(&self, _: Reading) -> ClockReplies {
-            ClockReplies { answers: Vec::new(), members: 1 }
+            ClockReplies { answers: Vec::new(), members: 1, is_learner: false }
         }
     }
 

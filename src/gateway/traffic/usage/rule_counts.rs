@@ -30,8 +30,6 @@ const MAX_ROUND: usize = 2000;
 const MAX_RELAYED: usize = 2 * MAX_ROUND;
 /// Timeout for a message. With the pause, it limits the messages in flight.
 const SEND_TIMEOUT: Duration = Duration::from_secs(1);
-/// Silence after which a node counts as unreachable.
-const UNREACHABLE_AFTER: Duration = Duration::from_secs(3);
 /// Time for which a node that does not know the message receives no other.
 const REJECTION_PAUSE: Duration = Duration::from_secs(2);
 
@@ -50,8 +48,10 @@ impl Message for RuleCounts {
 
 /// The cluster as one node sees it.
 pub(super) struct View {
-    /// Number of members, reachable or not.
+    /// Number of members that have not stopped cleanly.
     pub(super) size: usize,
+    /// Whether most voters are reachable.
+    pub(super) has_majority: bool,
     /// The reachable members in order, including this node.
     pub(super) reachable: Vec<u64>,
     /// The members that may relay reports, in order. Empty in a small cluster.
@@ -120,7 +120,7 @@ impl Exchange {
     fn observe(&self, network: &impl Network) -> View {
         let view = network.view();
         self.rates.set_secret(&view.secret);
-        self.rates.set_cluster(view.size, view.reachable.len() * 2 <= view.size);
+        self.rates.set_cluster(view.size, !view.has_majority);
         view
     }
 
@@ -154,12 +154,14 @@ struct ClusterNetwork {
 impl Network for ClusterNetwork {
     fn view(&self) -> View {
         self.rejections.lock().retain(|_, rejected| rejected.elapsed() < REJECTION_PAUSE);
-        let (mut reachable, monitors) = (self.cluster.member_ids(), self.cluster.monitor_ids());
-        let size = reachable.len();
-        reachable
-            .retain(|node| self.cluster.silence(*node).is_some_and(|it| it < UNREACHABLE_AFTER));
-        let relays = if monitors.len() < size { monitors } else { Vec::new() };
-        View { size, reachable, relays, secret: self.cluster.derive_key("rate-based rules") }
+        let (roster, monitors) = (self.cluster.roster(), self.cluster.monitor_ids());
+        View {
+            size: roster.expected_ids().len(),
+            has_majority: roster.has_majority(),
+            reachable: roster.serving_ids(),
+            relays: if monitors.len() < roster.members().len() { monitors } else { Vec::new() },
+            secret: self.cluster.derive_key("rate-based rules"),
+        }
     }
 
     fn accepts(&self, node: u64) -> bool {

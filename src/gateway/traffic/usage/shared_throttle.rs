@@ -7,14 +7,14 @@
 //! 3. The node's *share*, an equal part of the limit, while the owner does not respond. Unlike a
 //!    usage plan, a throttle does not make requests wait for a new owner.
 
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use tokio::time::Instant;
 
 use super::draw_messages::{DrawThrottle, DrawTokens, Drawn};
 use super::limits::Rate;
-use super::local_tokens::{Drawing, LocalTokens};
+use super::local_tokens::{Drawing, LocalTokens, Shortage};
 use super::refill_time::RefillTime;
 use super::waiters::Waiter;
 
@@ -43,8 +43,6 @@ pub(crate) struct SharedThrottle {
     unreported: AtomicU64,
     drawn: LocalTokens,
     share: RefillTime,
-    /// Whether the last draw failed.
-    is_cut_off: AtomicBool,
 }
 
 impl SharedThrottle {
@@ -60,7 +58,6 @@ impl SharedThrottle {
             unreported: AtomicU64::new(0),
             drawn,
             share: RefillTime::default(),
-            is_cut_off: AtomicBool::new(false),
         }
     }
 
@@ -74,6 +71,12 @@ impl SharedThrottle {
             Some(is_allowed) => is_allowed,
             None => Box::pin(self.wait_for_token(owners, nodes)).await,
         }
+    }
+
+    /// Why [`Self::take`] has failed, if this node's side of the cluster has this `share`.
+    pub(super) fn shortage(&self, share: f64, nodes: u64) -> Shortage {
+        let is_cut_off = self.drawn.is_cut_off.load(Ordering::Acquire);
+        self.drawn.shortage(if is_cut_off { 1.0 / nodes as f64 } else { share }, self.now())
     }
 
     fn take_reserve(&self, nodes: u64, now: u64) -> bool {
@@ -95,7 +98,8 @@ impl SharedThrottle {
             return Some(true);
         }
         let is_too_early = now < self.drawn.empty_until.load(Ordering::Acquire);
-        is_too_early.then(|| self.is_cut_off.load(Ordering::Acquire) && self.take_share(nodes))
+        is_too_early
+            .then(|| self.drawn.is_cut_off.load(Ordering::Acquire) && self.take_share(nodes))
     }
 
     fn take_share(&self, nodes: u64) -> bool {
@@ -111,7 +115,7 @@ impl SharedThrottle {
             let ended = self.drawn.drawing_ended.notified();
             if let Some(_drawing) = Drawing::begin(&self.drawn) {
                 self.draw(owners, nodes).await;
-            } else if self.is_cut_off.load(Ordering::Acquire) {
+            } else if self.drawn.is_cut_off.load(Ordering::Acquire) {
                 // Only one request waits to find out whether the owner is back.
                 break;
             } else {
@@ -134,7 +138,7 @@ impl SharedThrottle {
         tokens.wanted = tokens.wanted.clamp(waiting, waiting.saturating_add(ahead));
         let unreported = self.unreported.swap(0, Ordering::Relaxed);
         let drawn = owners.draw_throttle(DrawThrottle { tokens, waiting, unreported }).await;
-        self.is_cut_off.store(drawn.is_none(), Ordering::Release);
+        self.drawn.is_cut_off.store(drawn.is_none(), Ordering::Release);
         match drawn {
             Some(drawn) => drawn.add_to(&self.drawn, before, self.now()),
             None => {

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use turnpike_cluster::Cluster;
 
+use super::local_tokens::Shortage;
 use super::rate_limiter::RateLimiter;
 use super::shared_throttle::SharedThrottle;
 
@@ -17,7 +18,7 @@ pub(crate) struct ThrottleCounter {
     limiter: RateLimiter,
     /// Whether the throttles' scope is the cluster.
     is_shared: AtomicBool,
-    /// A copy of the number of members, which is cheaper for requests to read.
+    /// A copy of the number of members with a share, which is cheaper for requests to read.
     members: AtomicU64,
 }
 
@@ -54,8 +55,12 @@ impl ThrottleCounter {
         self.is_shared.load(Ordering::Relaxed) && self.members.load(Ordering::Relaxed) > 1
     }
 
-    /// Takes a token from a shared throttle. Returns whether the request may pass.
-    pub(crate) async fn take(&self, throttle: &SharedThrottle) -> bool {
-        throttle.take(&self.limiter, self.members.load(Ordering::Relaxed)).await
+    /// Takes a token from a shared throttle.
+    pub(crate) async fn take(&self, throttle: &SharedThrottle) -> Result<(), Shortage> {
+        let members = self.members.load(Ordering::Relaxed);
+        if throttle.take(&self.limiter, members).await {
+            return Ok(());
+        }
+        Err(throttle.shortage(self.limiter.share_of_throttles(), members))
     }
 }

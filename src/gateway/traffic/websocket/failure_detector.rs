@@ -11,7 +11,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
-use turnpike_cluster::{Cluster, Message, NodeId};
+use turnpike_cluster::{Cluster, MemberState, Message, NodeId};
 
 use turnpike_catalog::Catalog;
 
@@ -63,11 +63,11 @@ impl FailureDetector {
         &self.inner.cluster
     }
 
-    /// Whether this node has not heard from a node for [`SILENT_AFTER`]. Nodes that are not members
-    /// are always silent.
+    /// Whether this node has not heard from a node for [`SILENT_AFTER`]. Nodes that have stopped
+    /// cleanly, or are not members, are always silent.
     pub(super) fn is_silent(&self, node: NodeId) -> bool {
         let cluster = &self.inner.cluster;
-        node != cluster.id() && cluster.silence(node).is_none_or(|silence| silence >= SILENT_AFTER)
+        node != cluster.id() && cluster.is_down_for(node, SILENT_AFTER)
     }
 
     /// Whether a node is dead, as found within the last [`VERDICT_LIFETIME`].
@@ -98,6 +98,9 @@ impl FailureDetector {
             Ok(Ok(()))
         ) {
             return false;
+        }
+        if cluster.state_of(node).is_some_and(MemberState::is_stopped) {
+            return true;
         }
         let others = cluster.monitor_ids().into_iter();
         let others = others.filter(|other| *other != node && *other != cluster.id());

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
+use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
@@ -274,7 +275,8 @@ impl ConnectionRouter {
     /// The numbers of all nodes and shards that the IDs of a stage may name, each with the node
     /// that responds for it.
     pub(super) fn holders(&self, stage: &StageKey) -> BTreeMap<NodeId, NodeId> {
-        let nodes = self.inner.detector.cluster().member_ids().into_iter().map(|node| (node, node));
+        let nodes = self.inner.detector.cluster().roster().expected_ids();
+        let nodes = nodes.into_iter().map(|node| (node, node));
         let shards = self.inner.resumable.is_enabled(stage).then(|| self.shards().owners());
         shards.into_iter().flatten().chain(nodes).collect()
     }
@@ -283,7 +285,8 @@ impl ConnectionRouter {
         self.inner.detector.cluster().id()
     }
 
-    /// Asks all other nodes concurrently. Silent ones are reported as gone and not waited for.
+    /// Asks all other nodes concurrently. Silent ones are reported as gone and not waited for, and
+    /// stopped ones are left out.
     async fn ask_others<T, F>(
         &self,
         ask: impl Fn(NodeId) -> F,
@@ -291,13 +294,14 @@ impl ConnectionRouter {
     where
         F: Future<Output = Result<T, CommandError>>,
     {
-        let detector = &self.inner.detector;
-        let others = detector.cluster().other_ids().into_iter();
-        let asked = others.map(|node| {
+        let cluster = self.inner.detector.cluster();
+        let mut others = cluster.roster().expected_ids();
+        others.retain(|node| *node != cluster.id());
+        let asked = others.into_iter().map(|node| {
             let reply = ask(node);
             async move {
-                let is_silent = detector.is_silent(node);
-                (node, if is_silent { Err(CommandError::Gone) } else { reply.await })
+                let is_down = cluster.is_down_for(node, Duration::ZERO);
+                (node, if is_down { Err(CommandError::Gone) } else { reply.await })
             }
         });
         join_all(asked).await
@@ -320,7 +324,7 @@ impl ConnectionRouter {
         if let Some(peer) = peers.get(&node) {
             return Ok(peer.clone());
         }
-        if self.inner.detector.cluster().silence(node).is_none() {
+        if self.inner.detector.cluster().address_of(node).is_none() {
             return Err(CommandError::Gone);
         }
         let _entered = self.inner.runtime.enter();

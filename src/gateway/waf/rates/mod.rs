@@ -60,6 +60,15 @@ impl Rates {
         self.shard(fingerprint).count(fingerprint, rule, &key, self.situation(now), queue)
     }
 
+    /// Whether a key is within the rule's limit, as far as this node knows. If [`Self::count`] has
+    /// limited the key nevertheless, this node is cut off and allows only its share.
+    #[cold]
+    pub fn is_within_limit(&self, rule: &RateRule, key: RateKey<'_>, now: Duration) -> bool {
+        let secret = [self.secret[0].load(Relaxed), self.secret[1].load(Relaxed)];
+        let (fingerprint, at) = (key.fingerprint(secret, rule), self.situation(now));
+        at.is_cut_off && self.shard(fingerprint).total(fingerprint, at.now) <= rule.limit
+    }
+
     /// The addresses that currently exceed the rule's limit, in order.
     pub fn limited_addresses(&self, rule: &RateRule, now: Duration) -> Vec<IpAddr> {
         let at = self.situation(now);

@@ -110,6 +110,12 @@ impl Shard {
         is_limited
     }
 
+    /// The requests of a key in the current window, on this node and elsewhere.
+    pub(super) fn total(&mut self, fingerprint: u64, now: u32) -> u32 {
+        let here = self.local.get(fingerprint).map_or(0, |it| it.window.total(now));
+        here.saturating_add(self.shared.get(fingerprint).map_or(0, |it| it.window.total(now)))
+    }
+
     /// Adds the shared entry of a key that has none.
     fn share(&mut self, subject: &Subject, now: u32) -> &mut Shared {
         let Subject { fingerprint, rule, address } = *subject;

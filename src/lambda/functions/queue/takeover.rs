@@ -75,7 +75,7 @@ async fn take_over(inner: &Arc<Inner>) -> Result<(), Error> {
         // A semicolon sorts directly after a colon, so this skips the rest of the owner's events.
         after = format!("{owner};");
         let Some(node) = owner.parse().ok().filter(|node| *node != cluster.id()) else { continue };
-        let is_lost = cluster.silence(node).is_none_or(|it| it > SILENCE + cluster.allowance());
+        let is_lost = cluster.is_down_for(node, SILENCE + cluster.allowance());
         let is_abandoned =
             |it: &Pending| inner.clock.seconds() - it.accepted / 1000 > ABANDONED_SECONDS;
         if !is_lost && !is_abandoned(&oldest.read()?)

@@ -173,13 +173,12 @@ impl<P: Peers> Reservations<P> {
         name: &FunctionName,
         claim: &Claim,
     ) -> Option<Vec<(NodeId, Result<Usage, NoUsage>)>> {
-        let others = self.peers.others();
-        let live = others.iter().filter(|(_, presence)| *presence == Presence::Live).count();
-        if (live + 1) * 2 <= others.len() + 1 {
+        if !self.peers.has_majority() {
             return None;
         }
+        let others = self.peers.others();
         let ask = |(node, presence): (NodeId, Presence)| async move {
-            // A silent node delays the round, so it is asked only if it may hold others' slots.
+            // If a silent node holds others' slots, the error shows whether its process has ended.
             let holds_more = || {
                 let state = self.state.lock();
                 state.functions.get(name).is_some_and(|it| it.ledger.known(node) > claim.share)

@@ -3,14 +3,10 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use turnpike_cluster::{Cluster, Message, NodeId};
+use turnpike_cluster::{Cluster, MemberState, Message, NodeId};
 
 /// Timeout for a node's reply, on a local network.
 const REPLY_TIMEOUT: Duration = Duration::from_millis(500);
-/// Timeout for the reply of a silent node. It suffices to learn that the node's process has ended.
-const SILENT_TIMEOUT: Duration = Duration::from_millis(20);
-/// Silence after which a node does not count toward a majority. Nodes are probed twice a second.
-const SILENT_AFTER: Duration = Duration::from_millis(1500);
 /// Silence after which a node's slots are used by the other nodes.
 const LOST_AFTER: Duration = Duration::from_secs(10);
 
@@ -63,9 +59,11 @@ pub(crate) enum Presence {
 pub(crate) trait Peers: Send + Sync + 'static {
     /// This node's ID.
     fn id(&self) -> NodeId;
-    /// The number of members, live or not; at least 1.
+    /// The number of members that have not stopped cleanly; at least 1.
     fn nodes(&self) -> u32;
-    /// All other members.
+    /// Whether this node is on the majority's side of any partition.
+    fn has_majority(&self) -> bool;
+    /// The other members that have not stopped cleanly.
     fn others(&self) -> Vec<(NodeId, Presence)>;
     /// Sends a claim to another member.
     fn ask(
@@ -81,23 +79,27 @@ impl Peers for Cluster {
     }
 
     fn nodes(&self) -> u32 {
-        self.member_ids().len().max(1) as u32
+        self.roster().expected_ids().len().max(1) as u32
+    }
+
+    fn has_majority(&self) -> bool {
+        self.roster().has_majority()
     }
 
     fn others(&self) -> Vec<(NodeId, Presence)> {
-        let allowance = self.allowance();
-        let presence = |node| match self.silence(node).map(|it| it.saturating_sub(allowance)) {
-            Some(silence) if silence < SILENT_AFTER => Presence::Live,
-            Some(silence) if silence < LOST_AFTER => Presence::Silent,
-            _ => Presence::Lost,
+        let (roster, lost_after) = (self.roster(), LOST_AFTER + self.allowance());
+        let others = roster.members().iter().filter(|member| member.id != Self::id(self));
+        let presence = |state: MemberState| match state {
+            MemberState::Serving => Some(Presence::Live),
+            MemberState::Stopped { .. } => None,
+            MemberState::Silent { .. } if state.is_down_for(lost_after) => Some(Presence::Lost),
+            MemberState::Silent { .. } => Some(Presence::Silent),
         };
-        self.other_ids().into_iter().map(|node| (node, presence(node))).collect()
+        others.filter_map(|member| Some((member.id, presence(member.state)?))).collect()
     }
 
     async fn ask(&self, node: NodeId, claim: Claim) -> Result<Usage, NoUsage> {
-        let is_live = self.silence(node).is_some_and(|it| it < SILENT_AFTER + self.allowance());
-        let within = if is_live { REPLY_TIMEOUT } else { SILENT_TIMEOUT };
-        self.send(node, claim, within).await.map_err(|error| match error {
+        self.send(node, claim, REPLY_TIMEOUT).await.map_err(|error| match error {
             _ if error.is_unknown_message() => NoUsage::Absent,
             _ if error.is_gone() => NoUsage::Ended,
             _ => NoUsage::Unknown,

@@ -36,6 +36,11 @@ impl Peers for Link {
         self.0.lock().nodes.len() as u32
     }
 
+    fn has_majority(&self) -> bool {
+        let live = self.others().iter().filter(|(_, presence)| *presence == Presence::Live).count();
+        (live + 1) * 2 > self.nodes() as usize
+    }
+
     fn others(&self) -> Vec<(NodeId, Presence)> {
         let others = (0..self.nodes().into()).filter(|node| *node != self.1);
         others.map(|node| (node, self.presence(node))).collect()
@@ -107,6 +112,7 @@ impl Link {
 
 #[tokio::test(start_paused = true)]
 async fn a_reservation_is_reached_and_never_exceeded() {
+    let _panics = turnpike_fuzz::PanicGuard::start();
     for (nodes, reserved) in [(2, 2), (3, 1), (3, 2), (3, 3), (3, 7), (5, 1), (5, 5), (5, 11)] {
         for extra in [1, 2, 8] {
             let cluster = Link::cluster(nodes, extra.into());
@@ -119,6 +125,7 @@ async fn a_reservation_is_reached_and_never_exceeded() {
 
 #[tokio::test(start_paused = true)]
 async fn simultaneous_invocations_get_all_slots_wherever_they_arrive() {
+    let _panics = turnpike_fuzz::PanicGuard::start();
     let cluster = Link::cluster(3, 0);
     for _ in 0..20 {
         for (reserved, nodes) in [
@@ -136,6 +143,7 @@ async fn simultaneous_invocations_get_all_slots_wherever_they_arrive() {
 
 #[tokio::test(start_paused = true)]
 async fn a_reservation_far_above_the_traffic_causes_no_messages() {
+    let _panics = turnpike_fuzz::PanicGuard::start();
     let cluster = Link::cluster(5, 0);
     // Each node asks once at first, and again after a peak on another node.
     for peak in [0, 40] {
@@ -149,6 +157,7 @@ async fn a_reservation_far_above_the_traffic_causes_no_messages() {
 
 #[tokio::test(start_paused = true)]
 async fn the_slots_of_a_lost_node_come_back_and_the_node_keeps_its_share() {
+    let _panics = turnpike_fuzz::PanicGuard::start();
     // The reservation, node 0's invocations, the others' while it is silent, and node 0's share.
     for (reserved, held, left, share) in [(1, 1, 0, 1), (1, 0, 1, 1), (6, 5, 1, 2), (6, 0, 4, 2)] {
         let cluster = Link::cluster(3, 0);

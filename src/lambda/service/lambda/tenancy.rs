@@ -1,6 +1,7 @@
 //! A function's `TenancyConfig`, which only `CreateFunction` can set.
 
 use super::{Target, errors};
+use turnpike_catalog::Feature;
 use turnpike_control::wire::Error;
 
 /// The only value of `TenantIsolationMode`.
@@ -12,12 +13,9 @@ impl Target<'_> {
         if self.body.object("TenancyConfig")?.is_none() {
             return Ok(false);
         }
-        if self.functions.may_have_node_without_tenants().await {
-            return Err(errors::invalid(
-                "TenancyConfig requires that every node supports tenant isolation, but a node is \
-                 unreachable or runs an older release. Start and upgrade all nodes first.",
-            ));
-        }
+        self.control.catalog.require(Feature::TENANT_ISOLATION).await.map_err(|missing| {
+            errors::invalid(format!("{} Start and upgrade all nodes first.", missing.reason()))
+        })?;
         Ok(true)
     }
 }

@@ -2,7 +2,7 @@
 //! ListFunctionUrlConfigs, DeleteFunctionUrlConfig.
 
 use super::{Target, errors, lists, url_stage};
-use turnpike_catalog::{Edit, Key, keys};
+use turnpike_catalog::{Edit, Feature, Key, keys};
 use turnpike_control::access::Needs;
 use turnpike_control::wire::{Answer, Error, Input, Members};
 use turnpike_functions::Reference;
@@ -12,7 +12,6 @@ use turnpike_model::http::Cors;
 use turnpike_model::id::{ApiId, URL_ID_LENGTH, lowercase_alphanumeric};
 use turnpike_model::local_hosts;
 use turnpike_observe::clock::rfc3339;
-use turnpike_upgrade::members::require_upgraded;
 
 fn key(named: &Reference) -> Key<FunctionUrl> {
     keys::urls_of_function(&named.name).key(named.qualifier.as_deref().unwrap_or(LATEST))
@@ -39,7 +38,7 @@ impl Target<'_> {
             ));
         }
         let edit = catalog.read(|documents| self.relying_on(documents, &named))?;
-        require_upgraded(catalog.cluster(), "function URLs").await.map_err(errors::invalid)?;
+        catalog.require(Feature::FUNCTION_URLS).await.map_err(errors::invalid)?;
         let (found, is_new) = (catalog.get(&key(&named))?, self.call.method == "POST");
         let mut url = match &found {
             Some(_) if is_new => {

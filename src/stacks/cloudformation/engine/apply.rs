@@ -12,7 +12,7 @@ use crate::stack::{Instance, OnFailure, Resource, Status};
 use crate::template::references::Graph;
 use crate::template::{Scope, has_unknown, members, template_error, text};
 use crate::{definition, resource_type, warnings};
-use turnpike_catalog::Edit;
+use turnpike_catalog::{Edit, Feature};
 use turnpike_control::system_tags;
 use turnpike_control::wire::Error;
 use turnpike_model::rest::Strings;
@@ -211,8 +211,7 @@ impl<'a> Phase<'a> {
     /// The tags that identify a new resource's stack, if its type can be tagged.
     async fn system_tags(&self, name: &str, shape: &Shape) -> Strings {
         // Earlier releases reject updates of resources with such tags.
-        let is_supported =
-            async || turnpike_rollouts::check_releases(self.store.catalog.cluster()).await.is_ok();
+        let is_supported = async || self.store.catalog.require(Feature::STACK_TAGS).await.is_ok();
         if shape.of("Tags").is_none() || !*self.has_system_tags.get_or_init(is_supported).await {
             return Strings::new();
         }

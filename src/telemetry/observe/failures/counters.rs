@@ -54,6 +54,7 @@ impl FailureCounters {
         for kind in ALERTED {
             self.response(Some(stage), ResponseType::Gateway(kind));
         }
+        self.response(Some(stage), ResponseType::ClusterUnavailable);
         for cause in Cause::ALL {
             self.integration(Some(stage), cause);
         }

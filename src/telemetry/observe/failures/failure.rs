@@ -116,11 +116,13 @@ pub enum ResponseType {
     Forbidden,
     /// The caller closed its connection before the response started.
     ClientClosed,
+    /// The request was within its limits, but the node could not reach the members that share them.
+    ClusterUnavailable,
 }
 
 impl ResponseType {
     /// Number of types.
-    pub(super) const COUNT: usize = GatewayResponseType::ALL.len() + 2;
+    pub(super) const COUNT: usize = GatewayResponseType::ALL.len() + 3;
 
     /// The value of the label `type`.
     pub fn as_str(self) -> &'static str {
@@ -128,6 +130,7 @@ impl ResponseType {
             Self::Gateway(kind) => kind.as_str(),
             Self::Forbidden => "FORBIDDEN",
             Self::ClientClosed => "CLIENT_CLOSED_REQUEST",
+            Self::ClusterUnavailable => "CLUSTER_UNAVAILABLE",
         }
     }
 
@@ -136,7 +139,8 @@ impl ResponseType {
         match self {
             Self::Forbidden => 0,
             Self::ClientClosed => 1,
-            Self::Gateway(kind) => 2 + kind as usize,
+            Self::ClusterUnavailable => 2,
+            Self::Gateway(kind) => 3 + kind as usize,
         }
     }
 }

@@ -19,7 +19,7 @@ use crate::apigateway::tagging;
 use crate::openapi::annotations::{self, Previous};
 use crate::openapi::import::{Options, http};
 use difference::Difference;
-use turnpike_catalog::{Edit, keys};
+use turnpike_catalog::{Edit, Feature, keys};
 use turnpike_control::Context;
 use turnpike_control::system_tags;
 use turnpike_control::wire::{Answer, Error, Members};
@@ -51,7 +51,7 @@ impl Target<'_> {
     /// Makes an API without stages in one commit, and nothing if the document has a problem.
     pub(super) async fn import_api(&self, context: &Context) -> Result<Answer, Error> {
         check_imported_tags(context)?;
-        self.require_level("HTTP APIs")?;
+        self.require(Feature::HTTP_APIS).await?;
         let mut api =
             apis::new(Protocol::Http, self.as_v1().untitled(), self.control.clock.seconds());
         api.region = self.control.home_of(self.call);

@@ -75,7 +75,8 @@ fn conclude(
             Err(forbidden("the API key has just left its usage plan, or the plan was deleted"))
         }
         Err(Denied::Unknown) => {
-            Err(Refusal::throttled("timed out while checking the remaining quota with the cluster"))
+            let reason = "timed out while checking the remaining quota with the cluster";
+            Err(Refusal::throttled(reason).caused_by_cluster())
         }
     }
 }

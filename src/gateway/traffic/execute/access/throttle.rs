@@ -3,7 +3,11 @@
 use crate::execute::state::{Context, Keyed, Outcome};
 use crate::message::Refusal;
 use crate::stage::CompiledMethod;
-use crate::usage::{Exceeded, KeyAccess};
+use crate::usage::{Exceeded, KeyAccess, Shortage};
+
+/// The reason for the operator if a request within its rate limit is rejected.
+const RATE_UNAVAILABLE: &str = "the rate limit is not exceeded, but this node cannot use all of it \
+    while other members are unreachable; check `turnpike cluster status`";
 
 /// Takes a token from the plan's bucket, then one from the stage's. Source:
 /// docs/internals/aws/requests.md#throttling.
@@ -36,8 +40,9 @@ pub(crate) async fn pass_key(
     outcome: &Outcome,
 ) -> Result<(), Refusal> {
     let passed = key.pass(&method.resource_path, method.verb).await;
-    passed.map_err(|Exceeded { rate, burst }| {
-        Refusal::throttled(exceeded(method, outcome.context(), rate, burst))
+    passed.map_err(|Exceeded { rate, burst, shortage }| match shortage {
+        Shortage::Limit => Refusal::throttled(exceeded(method, outcome.context(), rate, burst)),
+        Shortage::Cluster => Refusal::throttled(RATE_UNAVAILABLE).caused_by_cluster(),
     })
 }
 
@@ -47,13 +52,16 @@ pub(crate) async fn pass_stage(
     outcome: &mut Outcome,
 ) -> Result<(), Refusal> {
     let Some(bucket) = &method.staged.throttle else { return Ok(()) };
-    let Err(empty) = bucket.admit().await else {
+    let Err((empty, shortage)) = bucket.admit().await else {
         outcome.decided("throttle", |_| {
             format!("allowed (rate {:.2} per second, burst {})", bucket.rate(), bucket.burst())
         });
         return Ok(());
     };
     outcome.throttle_wait = empty.seconds_per_token();
+    if shortage == Shortage::Cluster {
+        return Err(Refusal::throttled(RATE_UNAVAILABLE).caused_by_cluster());
+    }
     let (rate, burst) = (empty.rate(), empty.burst());
     let reason = match empty.is_account() {
         true => format!("Account throttle limit exceeded. Limit: {rate:.2} Burst: {burst}"),

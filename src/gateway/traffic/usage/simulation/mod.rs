@@ -65,6 +65,7 @@ fn no_quota_is_exceeded_whatever_happens_and_none_is_lost_without_a_crash() {
 }
 
 fn run_paused(seed: u64) -> world::Coverage {
+    let _panics = turnpike_fuzz::PanicGuard::start();
     let runtime =
         tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
     LocalSet::new().block_on(&runtime.expect("a runtime"), run(seed))

@@ -353,7 +353,7 @@ impl LeaseStore for NodeStore {
     }
 
     async fn ask_clocks(&self, reading: Reading) -> ClockReplies {
-        let mut replies = ClockReplies { answers: Vec::new(), members: self.world.size as usize };
+        let mut replies = ClockReplies { members: self.world.size as usize, ..Default::default() };
         if self.node.is_cut_off.get() {
             return replies;
         }

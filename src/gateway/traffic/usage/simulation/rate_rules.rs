@@ -66,6 +66,7 @@ impl Network for Link {
         let relays = if size > 9 { vec![0, 1, 2] } else { Vec::new() };
         View {
             size,
+            has_majority: (0..size as u64).filter(reaches).count() * 2 > size,
             reachable: (0..size as u64).filter(reaches).collect(),
             relays,
             secret: [7; 32],
@@ -138,6 +139,7 @@ impl World {
 }
 
 fn simulate<T>(run: impl Future<Output = T>) -> T {
+    let _panics = turnpike_fuzz::PanicGuard::start();
     let runtime =
         tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
     LocalSet::new().block_on(&runtime.expect("a runtime"), run)

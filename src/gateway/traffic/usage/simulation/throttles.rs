@@ -90,6 +90,7 @@ impl World {
 
 /// Runs a case. Returns the passed requests as a multiple of the reference's, and the draws.
 fn run(case: Case) -> (f64, u64) {
+    let _panics = turnpike_fuzz::PanicGuard::start();
     let runtime =
         tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
     LocalSet::new().block_on(&runtime.expect("a runtime"), offer_load(case))

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use actix::{Arbiter, ArbiterHandle};
@@ -25,7 +24,7 @@ use crate::websocket::failure_detector::FailureDetector;
 use crate::websocket::limits::Limits;
 use crate::websocket::messages::StageKey;
 use crate::websocket::registry::Registry;
-use turnpike_catalog::{Catalog, ChangeListener, Edit, Error, keys};
+use turnpike_catalog::{Catalog, ChangeListener, Edit, Error, Feature, keys};
 use turnpike_http::memory::{Budget, Charge, Holder};
 use turnpike_model::connection::{Placement, is_resumable};
 use turnpike_model::id::{ApiId, StageName};
@@ -41,6 +40,8 @@ const MEMORY_SHARE: usize = 2;
 /// Why a handshake fails while its shard does not respond.
 pub(in crate::websocket) const UNAVAILABLE: &str =
     "the nodes that store the connection are unreachable or overloaded";
+/// Why a handshake fails during an upgrade.
+const OUTDATED: &str = "a node runs a release without resumable connections; finish the upgrade";
 
 #[derive(Serialize, Deserialize)]
 struct Envelope(u32, Request);
@@ -71,8 +72,6 @@ struct ClusterHost {
     /// All shards run on one thread, apart from the listeners and Raft.
     thread: ArbiterHandle,
     phase: Mutex<Readiness>,
-    /// Whether all members were found to support resumable connections.
-    is_supported: AtomicBool,
     budget: Budget,
     charge: Mutex<Charge>,
     disconnects: mpsc::Sender<Disconnect>,
@@ -96,7 +95,6 @@ impl Resumable {
             directory: directory.clone(),
             clock: clock.clone(),
             thread: Arbiter::new().handle(),
-            is_supported: AtomicBool::new(false),
             phase: Mutex::new(Readiness::Reserve),
             budget: budget.clone(),
             charge: Mutex::new(budget.charge(Holder::TRUSTED)),
@@ -158,15 +156,12 @@ impl Resumable {
         shard: u32,
     ) -> Result<(), &'static str> {
         // Earlier releases accept the tag, but their posts and broadcasts would miss the connection.
-        if !self.host.is_supported.load(Ordering::Relaxed) && self.shards.owners().is_empty() {
-            let status = Envelope(shard, Request::Status);
-            let replies = self.host.cluster().ask_live(&status, TIMEOUT, SILENT_AFTER).await;
-            if !replies.outdated().is_empty() {
-                return Err(
-                    "a node runs a release without resumable connections; finish the upgrade",
-                );
-            }
-            self.host.is_supported.store(true, Ordering::Relaxed);
+        if self.shards.owners().is_empty() {
+            self.host
+                .catalog
+                .require(Feature::RESUMABLE_CONNECTIONS)
+                .await
+                .map_err(|_| OUTDATED)?;
         }
         self.shards.has_room(shard).then_some(()).ok_or(UNAVAILABLE)
     }
@@ -254,8 +249,7 @@ impl Host for ClusterHost {
     }
 
     fn is_silent(&self, node: NodeId) -> bool {
-        node != self.process.node
-            && self.cluster().silence(node).is_none_or(|it| it >= SILENT_AFTER)
+        node != self.process.node && self.cluster().is_down_for(node, SILENT_AFTER)
     }
 
     fn leads(&self) -> bool {

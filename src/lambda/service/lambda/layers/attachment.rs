@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::super::{Target, code, errors};
 use super::supplied;
-use turnpike_catalog::{Catalog, Documents, Edit, Key, keys};
+use turnpike_catalog::{Catalog, Documents, Edit, Feature, Key, keys};
 use turnpike_control::access::{Need, Needs};
 use turnpike_control::wire::Error;
 use turnpike_functions::archive::MAX_UNPACKED;
@@ -103,11 +103,8 @@ impl Target<'_> {
             layers.push(Content { arn: text.clone(), ..content });
             edit = edit.and(condition);
         }
-        if !layers.is_empty() && self.functions.has_node_without_layers().await {
-            return Err(errors::invalid(
-                "A node of this cluster runs a release that does not support layers. Upgrade all \
-                 nodes first.",
-            ));
+        if !layers.is_empty() {
+            self.control.catalog.require(Feature::LAYERS).await.map_err(errors::invalid)?;
         }
         Ok((layers, edit))
     }

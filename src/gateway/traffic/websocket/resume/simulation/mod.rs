@@ -24,6 +24,7 @@ fn stage() -> StageKey {
 }
 
 fn simulate<T>(run: impl Future<Output = T>) -> T {
+    let _panics = turnpike_fuzz::PanicGuard::start();
     let mut builder = tokio::runtime::Builder::new_current_thread();
     builder.enable_time().start_paused(true).build().expect("a runtime").block_on(run)
 }
@@ -38,6 +39,12 @@ fn no_message_is_lost_repeated_or_reordered() {
             "run it again with TURNPIKE_SIMULATION_FIRST={seed} TURNPIKE_SIMULATION_SEEDS=1"
         );
     }
+}
+
+#[test]
+#[should_panic(expected = "a task has panicked")]
+fn a_panic_in_a_task_fails_the_simulation() {
+    simulate(async { drop(tokio::spawn(async { panic!("planted") }).await) });
 }
 
 #[test]
