@@ -7,12 +7,20 @@ mod workspace;
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::sync::LazyLock;
 
 use workspace::Import;
 
 /// All imports between the modules of the workspace.
 static IMPORTS: LazyLock<Vec<Import>> = LazyLock::new(|| workspace::imports(workspace::sources()));
+
+/// The files that Git tracks. `None` in a copy of the sources without a repository.
+static TRACKED: LazyLock<Option<BTreeSet<PathBuf>>> = LazyLock::new(|| {
+    let listed = Command::new("git").args(["ls-files", "-z"]).output().ok()?;
+    let names = String::from_utf8(listed.stdout).ok().filter(|names| !names.is_empty())?;
+    Some(names.split_terminator('\0').map(PathBuf::from).collect())
+});
 
 /// The children of a module, from the top down: each imports only from the lines below its own.
 /// `self` stands for the items that the module itself defines.
@@ -74,16 +82,17 @@ const LAYERS: &[(&str, &[&str])] = &[
             "admission blobs ephemeral fork lone_node messages rotation",
             "cluster",
             // Operations and tasks of a running node.
-            "leaving",
+            "catching_up leaving",
             "membership",
-            "upgrade",
+            "announcements upgrade",
             "proposal",
-            "catching_up probes removal_check space whereabouts",
+            "probes removal_check space whereabouts",
             "compaction election groups health leadership metrics older_copy read replacement settled",
+            "roster",
             // The state that they share.
             "node",
             // Its parts.
-            "config replica",
+            "config member_records replica",
             "secrets store token view",
             "network repair state",
             "blob_store identity raft",
@@ -91,7 +100,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "documents",
             "shelf",
             "disk",
-            "clock codec feed level samples secret start_error state_lock tasks transaction",
+            "clock codec feed level release samples secret start_error state_lock tasks transaction",
             "self",
         ],
     ),
@@ -143,7 +152,6 @@ const ROOT: &[&str] = &[
     "docs",
     "helm",
     "src",
-    "target",
     "tests",
 ];
 
@@ -405,12 +413,32 @@ fn every_file_opens_with_a_sentence() {
 #[test]
 fn the_root_holds_what_a_visitor_expects() {
     let known: BTreeSet<&str> = ROOT.iter().copied().collect();
-    for entry in fs::read_dir(".").expect("the root") {
-        let name = entry.expect("an entry").file_name().to_string_lossy().into_owned();
-        assert!(
-            name.starts_with('.') || known.contains(name.as_str()),
-            "{name} has no place at the root"
-        );
+    for file in TRACKED.iter().flatten() {
+        let name = file.iter().next().unwrap_or_default().to_string_lossy();
+        assert!(name.starts_with('.') || known.contains(&*name), "{name} has no place at the root");
+    }
+}
+
+#[test]
+fn plain_cargo_commands_cover_all_members() {
+    let manifest = fs::read_to_string("Cargo.toml").expect("the manifest");
+    let list = manifest.split_once("default-members = [").and_then(|(_, it)| it.split_once(']'));
+    let listed = list.expect("the default members").0.split('"').skip(1).step_by(2);
+    let members: BTreeSet<_> = workspace::manifests().into_keys().collect();
+    assert_eq!(listed.map(PathBuf::from).collect::<BTreeSet<_>>(), members);
+}
+
+#[test]
+fn crates_without_a_test_program_have_no_tests() {
+    for (folder, manifest) in workspace::manifests() {
+        if !manifest.contains("path = \"lib.rs\"\ntest = false") {
+            continue;
+        }
+        for file in rust_files(&folder.to_string_lossy()) {
+            let text = fs::read_to_string(&file).expect("a source file");
+            let has_tests = text.contains("test]") || text.contains("cfg(test)");
+            assert!(!has_tests, "{} has tests; remove `test = false`", file.display());
+        }
     }
 }
 
@@ -642,6 +670,7 @@ fn files_below(folder: &str, extensions: &[&str]) -> Vec<PathBuf> {
             }
         }
     }
+    files.retain(|file| TRACKED.as_ref().is_none_or(|tracked| tracked.contains(file)));
     files.sort();
     files
 }

@@ -14,7 +14,13 @@ import threading
 from conftest import BINARY, eventually, free_port
 
 ROOT = pathlib.Path(__file__).parents[3]
-PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
+# Somebody's notes in the checkout are not pages of the manual.
+UNTRACKED = subprocess.run(
+    ["git", "ls-files", "--others", "docs"], cwd=ROOT, capture_output=True, text=True, check=False
+).stdout.splitlines()
+PAGES = [ROOT / "README.md"] + [
+    page for page in sorted((ROOT / "docs").glob("*.md")) if f"docs/{page.name}" not in UNTRACKED
+]
 # The comment above an example names the test and label that run it, or the reason why none does.
 RUN, NOT_RUN = (
     r"<!-- run by (tests/scenarios/\S+\.py): (\w+) -->",
