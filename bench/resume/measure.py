@@ -20,8 +20,8 @@ MESSAGE = b"x" * 100
 RATES = (1, 5)
 # The clients that warm a server up before its memory is first read.
 WARM = 300
-# The scenarios turn these defaults off.
-DEFAULTS = {"TURNPIKE_SHUTDOWN_DELAY_SECONDS": "5", "TURNPIKE_SHED_DELAY_MS": "200"}
+# The scenarios turn this default off.
+DEFAULTS = {"TURNPIKE_SHUTDOWN_DELAY_SECONDS": "5"}
 
 Figures = dict[str, object]
 

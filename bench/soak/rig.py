@@ -1,7 +1,6 @@
 """Three nodes, the servers that they call, and a load balancer's view of the nodes."""
 
 import contextlib
-import os
 import pathlib
 import random
 import subprocess
@@ -64,9 +63,8 @@ class Rig:
             "TURNPIKE_AWS_ENDPOINT": emulator,
             "TURNPIKE_GEO_DATABASE": database,
             "TURNPIKE_TLS_CERTIFICATES": str(self.certificate.parent),
-            # The scenarios turn these defaults off.
+            # The scenarios turn this default off.
             "TURNPIKE_SHUTDOWN_DELAY_SECONDS": "5",
-            "TURNPIKE_SHED_DELAY_MS": os.environ.get("TURNPIKE_SHED_DELAY_MS", "200"),
         }
 
     def check_health(self, _: int) -> None:

@@ -42,6 +42,8 @@ os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
 # Python's servers let five connections wait to be accepted. On a busy machine the kernel drops
 # further ones, and repeats them later than a node waits for its backend.
 socketserver.TCPServer.request_queue_size = 1024
+# The default is one for each CPU. A fixed number gives the same results on every machine.
+WORKERS = 2
 # Maximum time between two checks of a condition, in seconds.
 LONGEST_PAUSE = 0.25
 # The environment of a node for scenarios that expect every error of AWS's.
@@ -67,6 +69,7 @@ LONGEST = (
     "test_power_cut",
     "test_restarts",
     "test_resume_faults",
+    "test_shrinking",
     "test_bench",
     "test_websocket_conformance",
     "test_control",
@@ -191,10 +194,12 @@ class Node:
         peers=None,
         inside=(),
         binary=BINARY,
+        workers=WORKERS,
     ):
         """`host` is where clients reach it, `peers` where other nodes do; `inside` is a command
-        that it is run by."""
+        that it is run by. A scenario that sets `workers` says why."""
         self.binary = binary
+        self.workers = workers
         self.number = number
         self.hosts = {"cluster": peers or host}
         self.host = host
@@ -211,8 +216,6 @@ class Node:
             "TURNPIKE_ROOT_ACCESS_KEY_ID": KEY,
             "TURNPIKE_ROOT_SECRET_ACCESS_KEY": SECRET,
             "TURNPIKE_CLUSTER_SECRET": CLUSTER_SECRET,
-            # A scenario with many clients can overload a debug build.
-            "TURNPIKE_SHED_DELAY_MS": "0",
             # The scenarios of restarts test the defaults.
             "TURNPIKE_BOOTSTRAP_WAIT_MS": "0",
             "TURNPIKE_SHUTDOWN_DELAY_SECONDS": "0",
@@ -236,7 +239,8 @@ class Node:
         return ["--join", self.join] if self.join else ["--bootstrap"]
 
     def start(self, *arguments):
-        command = [*self.inside, self.binary, "serve", "--data", str(self.data), "--workers", "1"]
+        command = [*self.inside, self.binary, "serve", "--data", str(self.data)]
+        command += ["--workers", str(self.workers)]
         for name in self.ports:
             command += [f"--{name}", self.address(name)]
         command += self.placement()

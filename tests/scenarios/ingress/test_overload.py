@@ -73,7 +73,7 @@ def shed(node):
     return int(node.figures().get("turnpike_shed_requests_total", 0))
 
 
-def test_an_overloaded_node_rejects_only_new_requests_and_recovers(secured, one):
+def test_an_overloaded_node_rejects_only_new_requests_and_recovers(secured, tmp_path):
     node, responses = secured.node, []
     path, before = work(node), shed(node)
     with Socket(node, make(node, {"me": ME})) as websocket:
@@ -93,8 +93,8 @@ def test_an_overloaded_node_rejects_only_new_requests_and_recovers(secured, one)
     eventually(lambda: shed(node) - before == responses.count(REJECTED))
     eventually(lambda: "the node is overloaded" in node.tail())
 
-    assert one.environment["TURNPIKE_SHED_DELAY_MS"] == "0"
-    assert set(pipelined(connect(one), f"{work(one)}{amount}")) == {SERVED}
+    with nodes(tmp_path, 1, lambda _: {"environment": {"TURNPIKE_SHED_DELAY_MS": "0"}}) as (off,):
+        assert set(pipelined(connect(off), f"{work(off)}{amount}")) == {SERVED}
 
 
 def test_rejected_http2_requests_leave_their_connection_open(secured):

@@ -220,7 +220,7 @@ def test_a_node_serves_from_the_image(image, tmp_path):
     # Whoever makes a mount namespace has copies of the mounts of others.
     with mounts(), open(f"{node.data}.log", "w") as log:
         node.process = subprocess.Popen(
-            image.command(*words, "--bootstrap", "--workers=1", *ports),
+            image.command(*words, "--bootstrap", "--workers=2", *ports),
             env=environment,
             stdout=subprocess.PIPE,
             stderr=log,

@@ -19,7 +19,7 @@ def test_every_workload_of_the_soak_test_has_successes():
     programs = {"TURNPIKE_BINARY": BINARY, "TURNPIKE_PYTHON": sys.executable}
     done = subprocess.run(
         ["timeout", "--kill-after=30", "400", SOAK / "run", *options.split()],
-        env=os.environ | programs | {"TURNPIKE_SHED_DELAY_MS": "0"},
+        env=os.environ | programs,
         capture_output=True,
         text=True,
         check=False,
