@@ -17,6 +17,7 @@ from kubernetes_cluster import SMALL, CommandFailed, Release, Traffic
 from kubernetes_machine import IPV4, IPV6, IS_FETCHED, machine
 from releases import PREVIOUS, PREVIOUS_VERSION, SECOND, needs_previous, needs_second
 from resumable import Crowd, needs_clients
+from shrinking import Callers, Seller, admitted, states
 
 pytestmark = [
     needs_helm,
@@ -95,12 +96,9 @@ class TestThreeVoters:
         with new_release(kubernetes, "gateways", BACKUPS) as release:
             release.upgrade(chart=RELEASED_CHARTS[PREVIOUS_VERSION])
             release.cluster, release.traffic = release.settled(3), Traffic(release)
-            # A kept connection stays with its pod, and 0.3.0 cuts off its call at SIGTERM.
-            release.traffic.keeps_connection = False
             with release.traffic:
                 release.upgrade()
                 assert release.settled(3) == release.cluster
-            release.traffic.keeps_connection = True
             yield release
 
     def test_the_previous_release_is_upgraded_without_a_failed_call(self, release):
@@ -200,6 +198,32 @@ class TestThreeVoters:
             release.upgrade()
             assert release.settled(3) == release.cluster
         assert release.uids() == before, "the voters that stay are not restarted"
+
+    def test_learners_scale_from_two_to_six_and_back_and_no_call_fails(self, release):
+        def scale(count):
+            release.kubectl("scale", "statefulset/turnpike-learner", "--replicas", count)
+
+        release.upgrade({"learners": {"enabled": True}})
+        assert release.settled(3, learners=2) == release.cluster
+        service = release.service()
+        seller = Seller(service)
+        with Callers(seller, [service]) as callers:
+            scale(6)
+            assert release.settled(3, learners=6) == release.cluster
+            scale(2)
+            eventually(lambda: len(release.pods()) == 5, within=180, pause=1)
+            callers.wait_for(60)
+        assert set(callers.statuses) == {200}, release.logs()
+        stopped = [node for node, state in states(service).items() if state == "stopped"]
+        assert len(stopped) == 4
+        shares = [admitted(call, [service], 8) for call in (seller.call, seller.call_throttled)]
+        print(f"requests: {dict(callers.statuses)}; admitted of each limit: {shares}")
+        # If the stopped learners kept their shares, five ninths would remain.
+        assert all(0.8 < share < 1.1 for share in shares), shares
+        assert seller.billed() == seller.served
+        for node in stopped:
+            service.command("cluster", "remove", node).check_returncode()
+        release.upgrade()
 
     def test_an_upgrade_from_an_earlier_chart_reports_what_it_changes(self, kubernetes):
         """It has a release of its own, here because the chart of 0.2.0 needs IPv4."""

@@ -155,9 +155,6 @@ class Traffic(Threads):
     No client repeats a call.
     """
 
-    #: Whether the control plane's client keeps its connection. The AWS CLI has a new one each time.
-    keeps_connection = True
-
     def __init__(self, release):
         self.release, service = release, release.service()
         self.client = service.client()
@@ -182,8 +179,6 @@ class Traffic(Threads):
         return fetch(self.url, headers=self.headers, timeout=10).status
 
     def change(self):
-        if not self.keeps_connection:
-            self.client.close()
         variables = {"number": str(next(self.numbers))}
         made = self.client.create_deployment(
             restApiId=self.api, stageName="prod", variables=variables

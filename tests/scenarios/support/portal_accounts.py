@@ -4,6 +4,8 @@ import itertools
 import json
 import re
 
+from botocore.credentials import Credentials
+
 from conftest import Node
 from plans import ask, keyed_api, make_plan
 from portals import Page, Portal, Product, Visitor
@@ -75,7 +77,9 @@ class Store:
     def admin(self, method: str, path: str, **members: object) -> dict:
         url = f"{self.node.admin}/_turnpike/portals/{self.portal.id}/{path}"
         body, headers = json.dumps(members).encode(), {"Content-Type": "application/json"}
-        answer = signed(url, method=method, body=body, headers=headers, service="apigateway")
+        names = ("TURNPIKE_ROOT_ACCESS_KEY_ID", "TURNPIKE_ROOT_SECRET_ACCESS_KEY")
+        by = Credentials(*(self.node.environment[name] for name in names))
+        answer = signed(url, by, method, body, headers=headers, service="apigateway")
         assert answer.status < 300, answer.text
         return answer.json()
 

@@ -1,0 +1,267 @@
+"""Members that stop or fail take no limit, report or feature with them."""
+
+import json
+import os
+import pathlib
+import shutil
+import signal
+import subprocess
+import sys
+
+import pytest
+
+import sockets
+from acl_rules import BLOCK
+from conftest import BINARY, Node, eventually, fetch, nodes, serve
+from integrations import mock
+from plans import ask, day, keyed_api, make_key, make_plan
+from releases import PREVIOUS, THIRD, needs_previous, needs_third
+from shrinking import Callers, Seller, learners, states, stop_together
+
+BENCHMARK = pathlib.Path(__file__).parents[3] / "bench/shrink/run"
+
+
+def output(node, *words):
+    done = node.command(*words, "--output", "json")
+    assert done.returncode == 0, done.stderr
+    return json.loads(done.stdout)
+
+
+def restart(node, binary, *flags):
+    node.stop()
+    node.binary = binary
+    node.start(*flags).wait_ready()
+
+
+def test_stopped_learners_have_no_share_and_make_no_report_incomplete(tmp_path):
+    with nodes(tmp_path, 3) as voters, learners(tmp_path, voters[0], 3) as added:
+        first, seller = voters[0], Seller(voters[0])
+        chat = sockets.make(first, {"$default": sockets.mock("{}")})
+        assert [seller.call(node) for node in added] == [200] * 3
+        with Callers(seller, voters) as callers:
+            stop_together(added)
+            callers.wait_for(60)
+        assert set(callers.statuses) == {200}
+        assert seller.billed() == seller.served
+
+        status = first.status()
+        version = first.command("--version").stdout.split()[1]
+        assert [(it["state"], it["release"]) for it in status["members"]] == [
+            *[("serving", version)] * 3,
+            *[("stopped", version)] * 3,
+        ]
+        assert first.command("cluster", "status", "--check").returncode == 0
+        assert first.figures()['turnpike_cluster_stopped_members{kind="learner"}'] == "3"
+        assert output(first, "failures", seller.store.api, "prod")["unreachableNodes"] == []
+        assert set(sockets.broadcast(first, chat, "/@all", "text")) == {"1", "2", "3"}
+
+        # A node that starts now has met none of the learners. Their clocks have no say either.
+        restart(first, BINARY)
+        assert seller.call(first) == 200
+        assert first.client("apigatewayv2").create_api(Name="new", ProtocolType="HTTP")
+
+        # The clean stop says nothing about the learner's next process, which holds a lease.
+        returned = added[0].start("--learner").wait_ready()
+        assert seller.call(returned) == 200
+        assert states(first)[returned.number] == "serving"
+        returned.process.send_signal(signal.SIGSTOP)
+        eventually(lambda: states(first)[returned.number] == "silent")
+        assert f"nodes [{returned.number}] did not respond" in seller.export().stderr
+        assert first.command("cluster", "status", "--check").returncode == 1
+
+
+def test_the_export_lacks_a_killed_member_only_if_that_holds_a_lease(tmp_path):
+    with nodes(tmp_path, 1) as (voter,), learners(tmp_path, voter, 2) as (idle, busy):
+        seller = Seller(voter)
+        assert seller.call(voter) == 200
+        idle.kill()
+        eventually(lambda: states(voter)[idle.number] == "silent")
+        assert seller.billed() == 1
+        with Callers(seller, [busy]) as callers:
+            callers.wait_for(10)
+            busy.kill()
+        eventually(lambda: states(voter)[busy.number] == "silent")
+        assert f"nodes [{busy.number}] did not respond" in seller.export().stderr
+
+
+def test_metrics_lack_a_stopped_member_only_for_the_time_before_its_stop(tmp_path):
+    with nodes(tmp_path, 1) as (voter,), learners(tmp_path, voter, 1) as added:
+        stop_together(added)
+        now = int(float(voter.figures()["process_start_time_seconds"]))
+        metric = {"Metric": {"Namespace": "n", "MetricName": "m"}, "Period": 60, "Stat": "Sum"}
+
+        def status(start):
+            found = voter.client("cloudwatch").get_metric_data(
+                MetricDataQueries=[{"Id": "m", "MetricStat": metric}],
+                StartTime=start,
+                EndTime=start + 600,
+            )
+            return found["MetricDataResults"][0]["StatusCode"]
+
+        assert (status(now - 60), status(now + 1800)) == ("PartialData", "Complete")
+
+
+def test_rejections_without_a_majority_are_not_blamed_on_callers(tmp_path):
+    with nodes(tmp_path, 3) as (alone, *others):
+        client, (api, url) = alone.client(), keyed_api(alone)
+        limits = {
+            "unavailable": {"throttle": {"rateLimit": 1000, "burstLimit": 1000}},
+            "undecided": {"quota": day(1_000_000)},
+            "throttled": {"throttle": {"rateLimit": 0, "burstLimit": 0}},
+        }
+        plans = {name: make_plan(client, api, **limit) for name, limit in limits.items()}
+        keys = {name: make_key(client, plan)[1] for name, plan in plans.items()}
+        blocked = blocking_above(alone, 30)
+        for node in others:
+            node.kill()
+        for key in keys.values():
+            eventually(lambda: ask(url("/pets"), key).status == 429, pause=0.2)
+
+        figures = alone.figures()
+        for name, plan in plans.items():
+            count = lambda it: figures[
+                f'turnpike_plan_requests_total{{plan="{plan}",outcome="{it}"}}'
+            ]
+            assert [it for it in plans if count(it) != "0"] == [name]
+        responses = f'turnpike_gateway_responses_total{{api="{api}",stage="prod",type="%s"}}'
+        eventually(lambda: alone.figures()[responses % "THROTTLED"] == "1")
+        assert alone.figures()[responses % "CLUSTER_UNAVAILABLE"] == "2"
+        assert failure_types(alone, api) == ["THROTTLED", *["CLUSTER_UNAVAILABLE"] * 2]
+
+        # The node allows a third of the rule's limit. Only the last request exceeds all of it.
+        statuses = [fetch(alone.url(blocked, "prod", "/a")).status for _ in range(31)]
+        assert statuses == [200] * 10 + [403] * 21
+        expected = ["WAF_FILTERED", *["CLUSTER_UNAVAILABLE"] * 2]
+        eventually(lambda: failure_types(alone, blocked)[:3] == expected)
+
+
+def blocking_above(node, limit):
+    """An API whose web ACL has a rate-based rule."""
+    api = serve(node, {"/a": {"GET": (mock(response="a"), {})}})("").split("/")[-2]
+    visible = {
+        "SampledRequestsEnabled": False,
+        "CloudWatchMetricsEnabled": False,
+        "MetricName": "m",
+    }
+    rate = {"RateBasedStatement": {"Limit": limit, "AggregateKeyType": "IP"}}
+    rule = {
+        "Name": "rate",
+        "Priority": 1,
+        "Statement": rate,
+        "Action": BLOCK,
+        "VisibilityConfig": visible,
+    }
+    waf = node.client("wafv2")
+    acl = waf.create_web_acl(
+        Name="rate",
+        Scope="REGIONAL",
+        DefaultAction={"Allow": {}},
+        Rules=[rule],
+        VisibilityConfig=visible,
+    )
+    stage = f"arn:aws:apigateway:us-east-1::/restapis/{api}/stages/prod"
+    waf.associate_web_acl(WebACLArn=acl["Summary"]["ARN"], ResourceArn=stage)
+    return api
+
+
+def failure_types(node, api):
+    return [it["responseType"] for it in output(node, "failures", api, "prod")["failures"]]
+
+
+def test_a_second_cluster_with_apis_and_a_learner_is_not_ready_when_the_peers_call(tmp_path):
+    readiness = lambda: fetch(f"{first.admin}/health/ready").status
+    with nodes(tmp_path, 3) as (first, *peers):
+        for node in (first, *peers):
+            node.kill()
+        shutil.rmtree(first.data)
+        first.start().wait_ready().client().create_rest_api(name="from a pipeline")
+        with learners(tmp_path, first, 1):
+            assert readiness() == 200
+            peers[0].start()
+            eventually(lambda: readiness() == 503, what="the end of the readiness")
+            peers[0].kill()
+            eventually(lambda: readiness() == 200, what="readiness without the calls")
+
+
+@needs_previous
+def test_the_upgrade_check_names_a_second_cluster_and_members_that_are_down(tmp_path):
+    def findings(node):
+        found = json.loads(node.command("upgrade", "check", "--output", "json").stdout)["findings"]
+        return {it["check"]: [one["id"] for one in it["subjects"]] for it in found}
+
+    with nodes(tmp_path, 3, lambda _: {"binary": PREVIOUS}) as (first, second, third):
+        assert findings(second) == {}
+        first.kill()
+        assert findings(second) == {"members-down": ["1"]}
+        second.process.send_signal(signal.SIGSTOP)
+        third.process.send_signal(signal.SIGSTOP)
+        shutil.rmtree(first.data)
+        first.start().wait_ready().client().create_rest_api(name="on purpose")
+        second.process.send_signal(signal.SIGCONT)
+        eventually(lambda: findings(first) == {"second-cluster": ["1"]}, pause=0.5)
+
+
+def add_grpc_pool(node):
+    return node.command("backends", "add", "grpc", "127.0.0.1:1", "--protocol-version=grpc")
+
+
+@needs_third
+def test_a_member_that_is_down_counts_with_the_release_that_it_last_ran(tmp_path):
+    with nodes(tmp_path, 3, lambda _: {"binary": THIRD}) as (first, second, last):
+        for node in (first, second):
+            restart(node, BINARY)
+        assert f"Node {last.number} runs a release before 0.4.0" in add_grpc_pool(first).stderr
+        last.stop()
+        assert "release before 0.4.0" in add_grpc_pool(first).stderr
+        # The nodes that have met it forget nothing.
+        for node in (first, second):
+            restart(node, BINARY)
+        eventually(lambda: states(first)[last.number] == "silent")
+        assert "turnpike cluster remove" in add_grpc_pool(first).stderr
+
+        # A downgrade shows although the member's last record is a clean stop of this release.
+        for binary in (BINARY, THIRD):
+            restart(last, binary)
+        assert "runs a release before 0.4.0" in add_grpc_pool(first).stderr
+        restart(last, BINARY)
+        last.stop()
+        assert add_grpc_pool(first).returncode == 0
+
+
+@pytest.mark.parametrize(
+    ("binary", "is_supported"),
+    [
+        pytest.param(THIRD, False, id="0.3.0", marks=needs_third),
+        pytest.param(PREVIOUS, True, id="0.4.0", marks=needs_previous),
+    ],
+)
+def test_a_member_that_was_down_during_the_upgrade_has_the_former_release(
+    tmp_path, binary, is_supported
+):
+    with nodes(tmp_path, 1, lambda _: {"binary": binary}) as (voter,):
+        learner = Node(tmp_path, 2, join=voter.address("cluster"), binary=binary)
+        learner.start("--learner").wait_ready()
+        if is_supported:
+            eventually((voter.data / "addresses").exists)
+        learner.stop()
+        restart(voter, BINARY)
+        assert voter.client("apigatewayv2").create_api(Name="of 0.2.0", ProtocolType="HTTP")
+        done = add_grpc_pool(voter)
+        assert (done.returncode == 0) == is_supported, done.stderr
+
+
+@pytest.mark.alone
+def test_ten_learners_become_two_and_no_request_fails():
+    done = subprocess.run(
+        ["timeout", "--kill-after=30", "400", BENCHMARK, "--seconds", "1"],
+        env=os.environ | {"TURNPIKE_BINARY": BINARY, "TURNPIKE_PYTHON": sys.executable},
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    assert done.returncode == 0, done.stderr
+    results = json.loads(done.stdout)
+    for end in ("stopped", "killed"):
+        assert set(results[end]["statuses"]) == {"200"}, results
+        assert results[end]["billed"] == results[end]["served"], results
+        assert results[end]["readmeCounted"] == results[end]["readmeServed"] > 0, results
