@@ -40,6 +40,13 @@ pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let api = match find_any(&remote, &arguments.api).await {
         // A user who may not list APIs can still specify an ID.
         Err(error) if remote.status_of(&error) == Some(403) => arguments.api.clone(),
+        // Listing APIs needs a majority. Failures matter most when there is none.
+        Err(error) if remote.status_of(&error) == Some(503) => {
+            output::mention(
+                "warning: the cluster has no majority, so only an API's ID is accepted",
+            );
+            arguments.api.clone()
+        }
         found => found?,
     };
     let (stage, limit) = (encoded(&arguments.stage), arguments.limit);

@@ -13,6 +13,7 @@ import pytest
 import sockets
 from acl_rules import BLOCK
 from conftest import BINARY, Node, eventually, fetch, nodes, serve
+from consoles import Visitor, words
 from integrations import mock
 from plans import ask, day, keyed_api, make_key, make_plan
 from releases import PREVIOUS, THIRD, needs_previous, needs_third
@@ -21,8 +22,8 @@ from shrinking import Callers, Seller, learners, states, stop_together
 BENCHMARK = pathlib.Path(__file__).parents[3] / "bench/shrink/run"
 
 
-def output(node, *words):
-    done = node.command(*words, "--output", "json")
+def output(node, *arguments):
+    done = node.command(*arguments, "--output", "json")
     assert done.returncode == 0, done.stderr
     return json.loads(done.stdout)
 
@@ -51,6 +52,7 @@ def test_stopped_learners_have_no_share_and_make_no_report_incomplete(tmp_path):
             *[("stopped", version)] * 3,
         ]
         assert first.command("cluster", "status", "--check").returncode == 0
+        assert "is healthy. Nodes serving: 3 of 6" in words(Visitor(first).as_root().page("/nodes"))
         assert first.figures()['turnpike_cluster_stopped_members{kind="learner"}'] == "3"
         assert output(first, "failures", seller.store.api, "prod")["unreachableNodes"] == []
         assert set(sockets.broadcast(first, chat, "/@all", "text")) == {"1", "2", "3"}

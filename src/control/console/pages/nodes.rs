@@ -89,6 +89,7 @@ pub(super) async fn status(visit: &Visit) -> Result<Value> {
     for member in &mut members {
         let id = member["id"].clone();
         let state = match (member["live"] == true, status.list("drained").contains(&id)) {
+            (false, _) if member["state"] == "stopped" => "stopped",
             (false, _) => "down",
             (true, true) => "drained",
             (true, false) => "serving",
@@ -123,11 +124,13 @@ pub(super) fn has_majority(status: &Value) -> bool {
 pub(super) fn health(status: &Value) -> Markup {
     let all = status.list("members");
     let serving = all.iter().filter(|it| it["state"] == "serving").count();
+    // A learner that has stopped cleanly is the normal result of scaling down.
+    let unneeded = all.iter().filter(|it| it["state"] == "stopped" && it["role"] == "learner");
     let (tone, words) = match () {
         () if !has_majority(status) => {
             ("bad", "The cluster has no majority, so changes are rejected")
         }
-        () if serving < all.len() => ("warn", "The cluster needs attention"),
+        () if serving + unneeded.count() < all.len() => ("warn", "The cluster needs attention"),
         () => ("good", "The cluster is healthy"),
     };
     html! {
