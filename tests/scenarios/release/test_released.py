@@ -385,15 +385,19 @@ def test_the_backup_of_0_4_0_is_restored_whole(tmp_path):
         check_additions_of_0_4_0(node)
 
 
-def test_a_cluster_of_0_4_0_returns_the_quota_tokens_that_it_saved(tmp_path):
+def test_a_cluster_of_0_4_0_returns_the_quota_tokens_that_it_saved(tmp_path, clocks, moment):
     usage = recorded(FOURTH, "reads.json")["0.4.0"]["usage in cluster.tar.gz"]
+    # Usage expires after four months, so the cluster starts shortly after it was recorded.
+    then = datetime.date.fromisoformat(usage["day"]) + datetime.timedelta(2)
+    moment.ahead = int((then - moment.now().date()).total_seconds())
     with tarfile.open(FOURTH / "cluster.tar.gz") as archive:
         archive.extractall(tmp_path, filter="data")
     with contextlib.ExitStack() as stack:
         for number in (1, 2, 3):
             # The data directories have these addresses.
-            place = {"peers": f"127.77.4.{number}"}
-            node = Node(tmp_path, number, environment={"TURNPIKE_CLUSTER_SECRET": SECRET}, **place)
+            place = {"peers": f"127.77.4.{number}"} | clocks.place(number, moment.ahead)
+            place["environment"]["TURNPIKE_CLUSTER_SECRET"] = SECRET
+            node = Node(tmp_path, number, **place)
             node.ports["cluster"], node.data = 19400, tmp_path / f"cluster/{number}"
             stack.callback(node.start("--node-id", str(number)).kill)
         client = node.wait_ready().client()
