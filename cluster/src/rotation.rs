@@ -115,13 +115,18 @@ impl Cluster {
     /// Asks all members which secrets they have.
     pub fn held_secrets(&self) -> BoxFuture<'_, Vec<(NodeId, HeldSecrets)>> {
         Box::pin(async move {
-            let responses = self.ask(self.member_ids()).await.into_iter();
+            let is_up = |node: &NodeId| roster::address_if_up(&self.inner, *node).is_ok();
+            let (up, down): (Vec<_>, Vec<_>) = self.member_ids().into_iter().partition(is_up);
+            let responses = self.ask(up).await.into_iter();
             let held = responses.map(|(node, response)| match response {
                 Ok(ids) => (node, HeldSecrets::Ids(ids.held)),
                 Err(error) if error.is_unknown_message() => (node, HeldSecrets::Unsupported),
                 Err(_) => (node, HeldSecrets::Unknown),
             });
-            held.collect()
+            let down = down.into_iter().map(|node| (node, HeldSecrets::Unknown));
+            let mut all: Vec<_> = held.chain(down).collect();
+            all.sort_by_key(|(node, _)| *node);
+            all
         })
     }
 
@@ -211,7 +216,8 @@ async fn ask(inner: &Inner, node: NodeId) -> Result<SecretIds, SendError> {
     if node == inner.id() {
         return Ok(report(inner));
     }
-    let address = roster::address_if_up(inner, node)?;
+    // A member that rejects this node's secret looks silent, and only its own error says why.
+    let address = inner.address_of(node).ok_or(SendError::UnknownNode(node))?;
     inner.peers.send(To::node(node, &address), &AskSecrets(), TIMEOUT).await
 }
 
