@@ -22,6 +22,8 @@ const INTERVAL: Duration = Duration::from_millis(500);
 const TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum number of attempts at a node's own record, if other nodes write it at the same time.
 const MAX_ATTEMPTS: usize = 3;
+/// Maximum number of writes of a node's start before the node serves without that record.
+const MAX_START_WRITES: usize = 10;
 
 /// The result of a write.
 #[derive(PartialEq)]
@@ -75,6 +77,24 @@ pub(crate) async fn record_own(inner: &Arc<Inner>) -> bool {
         }
     }
     false
+}
+
+/// Records this node's start. Commits do not wait for a node whose record is a clean stop, so the
+/// write is repeated while that is so and a majority responds.
+pub(crate) async fn record_start(inner: &Arc<Inner>) {
+    let looks_stopped = || {
+        let stored = roster::known(inner, inner.id()).stored;
+        stored.is_some_and(|record| matches!(record.status, RecordStatus::Stopped(..)))
+    };
+    for _ in 0..MAX_START_WRITES {
+        if record_own(inner).await
+            || !looks_stopped()
+            || !inner.reaches_majority(inner.timing.liveness)
+        {
+            return;
+        }
+        tokio::time::sleep(INTERVAL).await;
+    }
 }
 
 /// Records that this node has stopped cleanly. Returns whether that is committed.

@@ -23,7 +23,7 @@ pub(crate) async fn wait(inner: Arc<Inner>) -> Result<bool, ReadError> {
     let mut has_caught_up = attempt(&inner).await?;
     if has_caught_up {
         wait_for_earlier_releases(&inner).await;
-        announcements::record_own(&inner).await;
+        announcements::record_start(&inner).await;
         // Commits have not waited for this node so far.
         *inner.progress.lock() = Progress::CaughtUp;
         has_caught_up = attempt(&inner).await?;
@@ -81,6 +81,7 @@ async fn watch(inner: Weak<Inner>) {
         if !has_majority() {
             *inner.progress.lock() = Progress::Alone;
         } else if read::catch_up(&inner).await.is_some() {
+            announcements::record_start(&inner).await;
             *inner.progress.lock() = Progress::CaughtUp;
             return;
         } else if has_majority() {
