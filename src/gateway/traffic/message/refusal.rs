@@ -89,6 +89,13 @@ impl Refusal {
         self
     }
 
+    /// A request within its rate limit, of which this node can use only a part.
+    pub(crate) fn rate_unavailable() -> Self {
+        let reason = "the rate limit is not exceeded, but this node cannot use all of it while other \
+                      members are unreachable; check `turnpike cluster status`";
+        Self::throttled(reason).caused_by_cluster()
+    }
+
     /// Marks the refusal as the fault of the cluster. The caller's response stays the same.
     pub(crate) fn caused_by_cluster(mut self) -> Self {
         self.0.1.is_caused_by_cluster = true;

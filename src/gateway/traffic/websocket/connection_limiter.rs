@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use super::limits::Limits;
 use crate::stage::{Bucket, Throttles};
+use crate::usage::Shortage;
 
 /// Counts the connections of a node. Clones are cheap and share their state.
 #[derive(Clone, Debug, Default)]
@@ -50,10 +51,10 @@ impl ConnectionLimiter {
         Self(Arc::new(Counts { rate: limits.connects_per_second.map(bucket), ..Counts::default() }))
     }
 
-    /// Counts a request for a connection. Returns `false` if it exceeds the rate.
-    pub(super) async fn is_within_rate(&self) -> bool {
-        let Some(rate) = &self.0.rate else { return true };
-        rate.admit().await.is_ok()
+    /// Counts a request for a connection. Fails if it exceeds the rate.
+    pub(super) async fn admit(&self) -> Result<(), Shortage> {
+        let Some(rate) = &self.0.rate else { return Ok(()) };
+        rate.admit().await.map_err(|(_, shortage)| shortage)
     }
 
     /// Permits a connection to be opened, if the node has room for it.
@@ -108,8 +109,8 @@ mod tests {
         drop((third, fourth));
         let rate = Limits { connects_per_second: Some(2), ..Limits::default() };
         let slow = ConnectionLimiter::new(&rate);
-        let passed = [(); 3].map(|()| slow.is_within_rate().now_or_never().expect("no wait"));
-        assert_eq!(passed, [true, true, false]);
+        let passed = [(); 3].map(|()| slow.admit().now_or_never().expect("no wait"));
+        assert_eq!(passed, [Ok(()), Ok(()), Err(Shortage::Limit)]);
         let left = [&limiter.0.all, &limiter.0.pending].map(|count| count.load(Ordering::Relaxed));
         assert_eq!(left, [0, 0]);
     }

@@ -5,10 +5,6 @@ use crate::message::Refusal;
 use crate::stage::CompiledMethod;
 use crate::usage::{Exceeded, KeyAccess, Shortage};
 
-/// The reason for the operator if a request within its rate limit is rejected.
-const RATE_UNAVAILABLE: &str = "the rate limit is not exceeded, but this node cannot use all of it \
-    while other members are unreachable; check `turnpike cluster status`";
-
 /// Takes a token from the plan's bucket, then one from the stage's. Source:
 /// docs/internals/aws/requests.md#throttling.
 pub(crate) async fn pass(keyed: Keyed, outcome: &mut Outcome) -> Result<Keyed, Refusal> {
@@ -42,7 +38,7 @@ pub(crate) async fn pass_key(
     let passed = key.pass(&method.resource_path, method.verb).await;
     passed.map_err(|Exceeded { rate, burst, shortage }| match shortage {
         Shortage::Limit => Refusal::throttled(exceeded(method, outcome.context(), rate, burst)),
-        Shortage::Cluster => Refusal::throttled(RATE_UNAVAILABLE).caused_by_cluster(),
+        Shortage::Cluster => Refusal::rate_unavailable(),
     })
 }
 
@@ -60,7 +56,7 @@ pub(crate) async fn pass_stage(
     };
     outcome.throttle_wait = empty.seconds_per_token();
     if shortage == Shortage::Cluster {
-        return Err(Refusal::throttled(RATE_UNAVAILABLE).caused_by_cluster());
+        return Err(Refusal::rate_unavailable());
     }
     let (rate, burst) = (empty.rate(), empty.burst());
     let reason = match empty.is_account() {

@@ -24,6 +24,7 @@ use super::router::ConnectionRouter;
 use crate::execute::Execute;
 use crate::execute::socket::Connected;
 use crate::message::{Refusal, Request};
+use crate::usage::Shortage;
 use turnpike_http::client_stream::ClientStream;
 use turnpike_http::{Known, Reply};
 use turnpike_model::connection::{ConnectionId, RESUME_PROTOCOL};
@@ -158,8 +159,12 @@ impl Opening {
 }
 
 async fn check_rate(limiter: &ConnectionLimiter) -> Result<(), Refusal> {
-    let exceeded = || Refusal::throttled("the limit of new connections per second was exceeded");
-    limiter.is_within_rate().await.then_some(()).ok_or_else(exceeded)
+    limiter.admit().await.map_err(|shortage| match shortage {
+        Shortage::Limit => {
+            Refusal::throttled("the limit of new connections per second was exceeded")
+        }
+        Shortage::Cluster => Refusal::rate_unavailable(),
+    })
 }
 
 /// Prepares the socket of an accepted connection.
