@@ -213,9 +213,11 @@ def test_requests_are_counted_across_nodes_and_restarts(
             return said if api in said else None
 
         said = eventually(top)
-        assert f"node {all_[2].number} does not respond" in said and "pöts\ufffd" in said
+        assert "does not respond" not in said and "pöts\ufffd" in said
         all_[2].start().wait_ready()
         eventually(lambda: total(client, count) == ([9], "Complete"), what="the node's share")
+        all_[2].kill()
+        assert f"node {all_[2].number} does not respond" in eventually(top)
 
 
 def test_an_alarm_rolls_a_canary_back(
