@@ -123,6 +123,16 @@ impl Roster {
         serving.len() * 2 > self.voter_ids().len()
     }
 
+    /// Whether this node's side may use the whole of each limit: it has the majority, or so many
+    /// voters have stopped cleanly that no side has it, and this side has most of the members.
+    pub fn is_main_side(&self) -> bool {
+        let stopped_voters = self.ids(|member| member.is_voter && member.state.is_stopped());
+        let counted = self.ids(|member| member.is_voter || !member.state.is_stopped());
+        self.has_majority()
+            || stopped_voters.len() * 2 >= self.voter_ids().len()
+                && self.serving_ids().len() * 2 > counted.len()
+    }
+
     fn ids(&self, matches: impl Fn(&RosterEntry) -> bool) -> Vec<NodeId> {
         self.0.iter().filter(|member| matches(member)).map(|member| member.id).collect()
     }
@@ -215,4 +225,48 @@ fn copied_state(inner: &Inner, node: NodeId) -> MemberState {
         return MemberState::Serving;
     }
     MemberState::Silent { silence, has_ended: liveness.is_refusing(node, recently) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// `+` is serving, `s` stopped, and `?` silent.
+    fn roster(voters: &str, learners: &str) -> Roster {
+        let letters = voters.chars().map(|it| (it, true));
+        let letters = letters.chain(learners.chars().map(|it| (it, false)));
+        let entry = |(id, (letter, is_voter))| {
+            let state = match letter {
+                '+' => MemberState::Serving,
+                's' => MemberState::Stopped { at: 0 },
+                _ => MemberState::Silent { silence: Duration::MAX, has_ended: false },
+            };
+            RosterEntry {
+                id,
+                is_voter,
+                state,
+                release: ReleaseNumber::own(),
+                is_release_assumed: false,
+            }
+        };
+        Roster((1..).zip(letters).map(entry).collect())
+    }
+
+    #[test]
+    fn learners_keep_the_limits_only_if_the_voters_have_stopped() {
+        for (voters, learners, has_majority, is_main_side) in [
+            ("++?", "sss???", true, true),
+            ("+??", "++++", false, false),
+            ("+s?", "++++", false, false),
+            ("+ss", "", false, false),
+            ("+ss", "++", false, true),
+            ("s", "++ssss", false, true),
+            ("s", "++??", false, false),
+            ("?", "++", false, false),
+        ] {
+            let roster = roster(voters, learners);
+            let found = (roster.has_majority(), roster.is_main_side());
+            assert_eq!(found, (has_majority, is_main_side), "{voters} {learners}");
+        }
+    }
 }

@@ -59,11 +59,11 @@ pub(crate) async fn run(inner: Weak<Inner>, seeds: Vec<String>) {
     }
 }
 
-/// The latest release before 0.5.0 that a member with this disk can have run together with others.
-/// Release 0.4.0 introduced the file of addresses.
+/// The oldest release from which a member with this disk may have been upgraded. Release 0.4.0
+/// introduced the file of addresses, and the data does not tell the earlier releases apart.
 pub(crate) fn former_release(disk: &dyn Disk, was_member: bool) -> ReleaseNumber {
     match disk.open(FILE) {
-        Ok(None) if was_member => ReleaseNumber(0, 3, 0),
+        Ok(None) if was_member => ReleaseNumber(0, 1, 0),
         Ok(_) | Err(_) => ReleaseNumber::PRECEDES_RECORDS,
     }
 }

@@ -135,12 +135,18 @@ async fn check(arguments: Arguments) -> anyhow::Result<bool> {
 }
 
 fn member_problems(status: &Value) -> MemberProblems {
-    let down = items(&status["members"]).iter().filter(|member| member["live"] == false);
+    let members = items(&status["members"]);
+    let down = members.iter().filter(|member| member["live"] == false);
+    let learners = members.iter().filter(|member| member["role"] == "learner");
+    let learners: Vec<_> = learners.filter_map(|member| member["id"].as_u64()).collect();
+    let minority_of_voters = (members.len() - learners.len()) / 2;
+    let can_outvote = (learners.len() + minority_of_voters) * 2 > members.len();
     // Earlier releases report this only as text.
     let is_expected = |problem: &Value| text(problem).starts_with("another cluster's node at ");
     let is_expected = items(&status["health"]["problems"]).iter().any(is_expected);
     MemberProblems {
         down: down.filter_map(|member| member["id"].as_u64()).collect(),
+        outvoting: if can_outvote { learners } else { Vec::new() },
         expected_elsewhere: status["node"]["id"].as_u64().filter(|_| is_expected),
     }
 }

@@ -6,9 +6,16 @@ use crate::release::Release;
 const DOWN_MEMBERS: Rule<'_> = Rule {
     check: "members-down",
     severity: Severity::Notice,
-    message: "A member that is down counts with the release that it last ran, so the features of \
-              later releases are rejected until it is upgraded.",
+    message: "The upgraded nodes cannot ask a member that is down for its release. They may reject \
+              features that it supports, or accept features that it would ignore.",
     remedy: "Start the member with the new release, or remove it with `turnpike cluster remove`.",
+};
+const LEARNERS_WITHOUT_VOTERS: Rule<'_> = Rule {
+    check: "learners-without-voters",
+    severity: Severity::Notice,
+    message: "Learners no longer count for the majority. If most voters fail, the other nodes reject \
+              requests of plans with a rate limit after a few seconds.",
+    remedy: "Run three or five voters, or give the plans the tag availability=prefer-serving.",
 };
 const SECOND_CLUSTER: Rule<'_> = Rule {
     check: "second-cluster",
@@ -23,6 +30,8 @@ const SECOND_CLUSTER: Rule<'_> = Rule {
 pub struct MemberProblems {
     /// The members that do not respond.
     pub down: Vec<u64>,
+    /// The learners, if they can be part of a majority of the members that lacks most voters.
+    pub outvoting: Vec<u64>,
     /// The node at whose address another cluster expects a member.
     pub expected_elsewhere: Option<u64>,
 }
@@ -33,6 +42,9 @@ pub(crate) fn check(problems: &MemberProblems, release: Release, findings: &mut 
     }
     for node in &problems.down {
         findings.add(DOWN_MEMBERS, Subject::new("node", node), []);
+    }
+    for node in &problems.outvoting {
+        findings.add(LEARNERS_WITHOUT_VOTERS, Subject::new("node", node), []);
     }
     if let Some(node) = problems.expected_elsewhere {
         findings.add(SECOND_CLUSTER, Subject::new("node", node), []);

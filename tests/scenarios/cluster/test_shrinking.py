@@ -7,8 +7,10 @@ import shutil
 import signal
 import subprocess
 import sys
+import types
 
 import pytest
+from botocore.exceptions import ClientError
 
 import sockets
 from acl_rules import BLOCK
@@ -103,6 +105,21 @@ def test_metrics_lack_a_stopped_member_only_for_the_time_before_its_stop(tmp_pat
         assert (status(now - 60), status(now + 1800)) == ("PartialData", "Complete")
 
 
+def test_learners_keep_their_rate_limits_while_the_only_voter_is_stopped(tmp_path):
+    with nodes(tmp_path, 1) as (voter,), learners(tmp_path, voter, 2) as added:
+        client, (api, _) = voter.client(), keyed_api(voter)
+        plan = make_plan(client, api, throttle={"rateLimit": 100, "burstLimit": 100})
+        _, key = make_key(client, plan)
+        stop_together([voter])
+        seller = types.SimpleNamespace(
+            call=lambda node: ask(node.url(api, "prod", "/pets"), key).status,
+            call_throttled=lambda node: ask(node.url(api, "prod", "/open")).status,
+        )
+        with Callers(seller, added) as callers:
+            callers.wait_for(170)  # longer than a minority keeps its share
+        assert set(callers.statuses) == {200}
+
+
 def test_rejections_without_a_majority_are_not_blamed_on_callers(tmp_path):
     with nodes(tmp_path, 3) as (alone, *others):
         client, (api, url) = alone.client(), keyed_api(alone)
@@ -186,7 +203,7 @@ def test_a_second_cluster_with_apis_and_a_learner_is_not_ready_when_the_peers_ca
 
 
 @needs_previous
-def test_the_upgrade_check_names_a_second_cluster_and_members_that_are_down(tmp_path):
+def test_the_upgrade_check_names_the_members_that_are_treated_differently(tmp_path):
     def findings(node):
         found = json.loads(node.command("upgrade", "check", "--output", "json").stdout)["findings"]
         return {it["check"]: [one["id"] for one in it["subjects"]] for it in found}
@@ -201,6 +218,8 @@ def test_the_upgrade_check_names_a_second_cluster_and_members_that_are_down(tmp_
         first.start().wait_ready().client().create_rest_api(name="on purpose")
         second.process.send_signal(signal.SIGCONT)
         eventually(lambda: findings(first) == {"second-cluster": ["1"]}, pause=0.5)
+        with learners(tmp_path, first, 2, binary=PREVIOUS):
+            assert findings(first)["learners-without-voters"] == ["2", "3"]
 
 
 def add_grpc_pool(node):
@@ -247,9 +266,12 @@ def test_a_member_that_was_down_during_the_upgrade_has_the_former_release(
             eventually((voter.data / "addresses").exists)
         learner.stop()
         restart(voter, BINARY)
-        assert voter.client("apigatewayv2").create_api(Name="of 0.2.0", ProtocolType="HTTP")
         done = add_grpc_pool(voter)
         assert (done.returncode == 0) == is_supported, done.stderr
+        if not is_supported:
+            create = voter.client("apigatewayv2").create_api
+            with pytest.raises(ClientError, match="may have run a release before 0.2.0"):
+                create(Name="of 0.2.0", ProtocolType="HTTP")
 
 
 @pytest.mark.alone

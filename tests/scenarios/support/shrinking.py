@@ -120,9 +120,11 @@ def states(node):
 
 
 @contextlib.contextmanager
-def learners(directory, member, count):
+def learners(directory, member, count, **options):
     """Learners that have joined a member's cluster."""
-    made = [Node(directory, 100 + at, join=member.address("cluster")) for at in range(count)]
+    made = [
+        Node(directory, 100 + at, join=member.address("cluster"), **options) for at in range(count)
+    ]
     try:
         for node in made:
             node.start("--learner").wait_ready()

@@ -71,7 +71,8 @@ impl Membership {
     /// The share of a rate that the live nodes have together, from 0 to 1.
     ///
     /// The shares of both sides of a partition never add up to more than 1: a minority has stopped
-    /// before the majority takes its share, unless the plan prefers to serve.
+    /// before the majority takes its share. The exceptions are a plan that prefers to serve, and a
+    /// firewall whose rejections make a running member look ended.
     pub(super) fn share(&self, prefers_serving: bool) -> f64 {
         match self.cut_off_since {
             Some(since) if since.elapsed() >= MINORITY_USE && !prefers_serving => 0.0,

@@ -185,7 +185,7 @@ impl Inner {
         // A node that is joining or leaving is not in the roster, and keeps its last view.
         if roster.get(self.cluster.id()).is_some() {
             let members: Vec<_> = roster.members().iter().map(|it| (it.id, it.state)).collect();
-            let updated = self.membership.load().updated(&members, roster.has_majority());
+            let updated = self.membership.load().updated(&members, roster.is_main_side());
             self.membership.store(Arc::new(updated));
         }
     }

@@ -157,7 +157,7 @@ impl Network for ClusterNetwork {
         let (roster, monitors) = (self.cluster.roster(), self.cluster.monitor_ids());
         View {
             size: roster.expected_ids().len(),
-            has_majority: roster.has_majority(),
+            has_majority: roster.is_main_side(),
             reachable: roster.serving_ids(),
             relays: if monitors.len() < roster.members().len() { monitors } else { Vec::new() },
             secret: self.cluster.derive_key("rate-based rules"),

@@ -83,7 +83,7 @@ impl Peers for Cluster {
     }
 
     fn has_majority(&self) -> bool {
-        self.roster().has_majority()
+        self.roster().is_main_side()
     }
 
     fn others(&self) -> Vec<(NodeId, Presence)> {
