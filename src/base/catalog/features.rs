@@ -87,8 +87,8 @@ impl MissingFeature {
     pub fn reason(&self) -> String {
         let (Feature { release, name }, node) = (self.feature, self.first.id);
         let runs = match self.first.state {
+            _ if self.first.is_release_assumed => "has not responded and may run",
             MemberState::Serving => "runs",
-            _ if self.first.is_release_assumed => "is down and may have run",
             MemberState::Stopped { .. } | MemberState::Silent { .. } => "is down and last ran",
         };
         format!(
@@ -99,11 +99,10 @@ impl MissingFeature {
 
     /// The second sentence of the message, which says what to do.
     pub fn remedy(&self) -> &'static str {
-        match self.first.state {
-            MemberState::Serving => "Upgrade all nodes, and then try again.",
-            MemberState::Stopped { .. } | MemberState::Silent { .. } => {
-                "Upgrade all nodes and start that one, or remove it with `turnpike cluster remove`."
-            }
+        if self.first.state == MemberState::Serving && !self.first.is_release_assumed {
+            "Upgrade all nodes, and then try again."
+        } else {
+            "Upgrade all nodes and start that one, or remove it with `turnpike cluster remove`."
         }
     }
 }
