@@ -57,14 +57,16 @@ pub(crate) async fn run(inner: Weak<Inner>) {
 /// current. A node without peers needs no record.
 pub(crate) async fn record_own(inner: &Arc<Inner>) -> bool {
     let (id, members) = (inner.id(), inner.member_ids());
-    if !inner.keeps_records || !members.contains(&id) || members.len() == 1 {
+    if !inner.records.are_kept || !members.contains(&id) || members.len() == 1 {
         return false;
     }
     for _ in 0..MAX_ATTEMPTS {
         // Read first: a write of the start must conflict with a stop that is announced after this.
         let known = roster::known(inner, id);
-        let mut wanted = MemberRecord::of(inner.process);
-        if let (RecordStatus::Started(run), Some(at)) = (wanted.status, inner.stopped_at.get()) {
+        let mut wanted = MemberRecord::of(inner.records.process);
+        if let (RecordStatus::Started(run), Some(at)) =
+            (wanted.status, inner.records.stopped_at.get())
+        {
             wanted.status = RecordStatus::Stopped(run, *at);
         }
         if known.stored == Some(wanted) {
@@ -99,7 +101,7 @@ pub(crate) async fn record_start(inner: &Arc<Inner>) {
 
 /// Records that this node has stopped cleanly. Returns whether that is committed.
 pub(crate) async fn announce_stop(inner: &Arc<Inner>) -> bool {
-    inner.stopped_at.get_or_init(|| Clock::system().seconds());
+    inner.records.stopped_at.get_or_init(|| Clock::system().seconds());
     !inner.is_stopped() && roster::roster(inner).has_majority() && record_own(inner).await
 }
 

@@ -6,6 +6,9 @@
 
 use std::collections::HashMap;
 use std::fmt;
+use std::sync::OnceLock;
+
+use parking_lot::Mutex;
 
 use crate::documents::Documents;
 use crate::network::MemberProcess;
@@ -14,6 +17,33 @@ use crate::{Index, NodeId};
 
 /// Prefix of the members' records.
 pub(crate) const MEMBER_RECORDS: &str = "cluster/members/";
+
+/// What a node knows about its own process and those of the other members.
+pub(crate) struct Records {
+    /// This node's release, and a random number that tells its processes apart.
+    pub(crate) process: MemberProcess,
+    /// The release that this node ran before it kept records of the members.
+    pub(crate) former_release: ReleaseNumber,
+    /// See [`Tuning::keeps_member_records`](crate::Tuning).
+    pub(crate) are_kept: bool,
+    /// Locked after the node's state, if both are needed.
+    pub(crate) known: Mutex<KnownMembers>,
+    /// When this node announced its stop, in seconds since 1970.
+    pub(crate) stopped_at: OnceLock<u64>,
+}
+
+impl Records {
+    /// The records of a process that has just started.
+    pub(crate) fn new(are_kept: bool, former_release: ReleaseNumber) -> Self {
+        Self {
+            process: MemberProcess { release: ReleaseNumber::own(), run: Some(rand::random()) },
+            former_release,
+            are_kept,
+            known: Mutex::default(),
+            stopped_at: OnceLock::new(),
+        }
+    }
+}
 
 /// The last known process of a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -24,12 +24,9 @@ use crate::disk::Disk;
 use crate::feed::Feed;
 use crate::identity::Identity;
 use crate::level::Level;
-use crate::member_records::KnownMembers;
-use crate::network::{
-    Deadline, Handlers, Location, MemberProcess, Network, Peers, Proposed, Report,
-};
+use crate::member_records::Records;
+use crate::network::{Deadline, Handlers, Location, Network, Peers, Proposed, Report};
 use crate::raft::{Command, Member, Membership, Raft, Vote};
-use crate::release::ReleaseNumber;
 use crate::secrets::Secrets;
 use crate::state::State;
 use crate::state_lock::StateLock;
@@ -92,16 +89,7 @@ pub(crate) struct Inner {
     pub(crate) has_lost_leader: AtomicBool,
     /// Its random number tells apart two processes that run on copies of one data directory.
     pub(crate) location: Mutex<Location>,
-    /// This node's release, and the random number of its location.
-    pub(crate) process: MemberProcess,
-    /// The release that this node ran before it kept records of the members.
-    pub(crate) former_release: ReleaseNumber,
-    /// See [`Tuning::keeps_member_records`](crate::Tuning).
-    pub(crate) keeps_records: bool,
-    /// Taken after `state`, if both are needed.
-    pub(crate) known: Mutex<KnownMembers>,
-    /// When this node announced its stop, in seconds since 1970.
-    pub(crate) stopped_at: OnceLock<u64>,
+    pub(crate) records: Records,
     /// This node's release level.
     pub(crate) level: Level,
     /// The lowest release level among the members, as far as they have answered.

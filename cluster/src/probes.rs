@@ -38,7 +38,7 @@ pub(crate) async fn run(inner: Weak<Inner>) {
         liveness.update(monitors.clone(), is_member);
         timeouts.retain(is_member);
         inner.probed.lock().retain(|node, _| is_member(*node));
-        inner.known.lock().retain(is_member);
+        inner.records.known.lock().retain(is_member);
 
         for node in inner.probed_ids().into_iter().filter(|node| !hides_from(&inner, *node)) {
             tasks::spawn(probe(Arc::clone(&inner), node));
@@ -109,7 +109,7 @@ async fn probe(inner: Arc<Inner>, node: NodeId) {
             return;
         }
     };
-    inner.known.lock().probed(node, revision, found.process);
+    inner.records.known.lock().probed(node, revision, found.process);
     peers.timeouts.add_round_trip(node, found.round_trip);
     if set_absent(&inner, node, false) {
         tracing::info!(node, address, "a member is responding again");
@@ -129,7 +129,7 @@ async fn probe(inner: Arc<Inner>, node: NodeId) {
 /// Sends the latest kind of probe that a member knows. Returns `None` if the member is stopping.
 async fn ask(inner: &Inner, to: To<'_>) -> Result<Option<ProbeResult>, SendError> {
     let sent = Instant::now();
-    match inner.network.peers.send(to, &ProbeProcess(inner.process), TIMEOUT).await {
+    match inner.network.peers.send(to, &ProbeProcess(inner.records.process), TIMEOUT).await {
         Ok(response) => Ok(response.map(|ProcessReport { process, report, refusing }| {
             ProbeResult { process, report: Some(report), refusing, round_trip: sent.elapsed() }
         })),
@@ -187,11 +187,11 @@ fn set_absent(inner: &Inner, node: NodeId, is_absent: bool) -> bool {
 pub(crate) fn respond(inner: &Inner, from: NodeId, process: MemberProcess) -> ProcessReport {
     inner.peers.liveness.heard(from);
     let revision = roster::known(inner, from).revision;
-    inner.known.lock().probed(from, revision, process);
+    inner.records.known.lock().probed(from, revision, process);
     let report = report(inner);
     let silent = report.silent.iter().flatten().map(|(node, _)| *node);
     let refusing = silent.filter(|node| inner.peers.liveness.refuses_this_node(*node)).collect();
-    ProcessReport { process: inner.process, report, refusing }
+    ProcessReport { process: inner.records.process, report, refusing }
 }
 
 /// Handles a ping, or the probe of a release before 0.5.0. If the sender is recorded as stopped, it

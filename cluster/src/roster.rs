@@ -143,9 +143,9 @@ pub(crate) fn roster(inner: &Inner) -> Roster {
     refresh(inner);
     let voters = inner.voters();
     let entry = |id| {
-        let record = inner.known.lock().get(id).latest();
+        let record = inner.records.known.lock().get(id).latest();
         let release = match record {
-            _ if id == inner.id() => Some(inner.process.release),
+            _ if id == inner.id() => Some(inner.records.process.release),
             Some(record) => Some(record.release),
             None => None,
         };
@@ -154,14 +154,14 @@ pub(crate) fn roster(inner: &Inner) -> Roster {
             id,
             is_voter: voters.contains(&id),
             state: copied_state(inner, id),
-            release: release.unwrap_or(inner.former_release),
+            release: release.unwrap_or(inner.records.former_release),
             is_release_assumed: is_assumed && id != inner.id(),
         };
         (entry, release.is_some())
     };
     let entries: Vec<_> = inner.member_ids().into_iter().map(entry).collect();
     let releases = entries.iter().map(|(entry, _)| entry.release);
-    let oldest = releases.fold(inner.former_release, ReleaseNumber::min);
+    let oldest = releases.fold(inner.records.former_release, ReleaseNumber::min);
     let with_estimate = |(entry, has_record): (RosterEntry, bool)| {
         if has_record { entry } else { RosterEntry { release: oldest, ..entry } }
     };
@@ -171,7 +171,7 @@ pub(crate) fn roster(inner: &Inner) -> Roster {
 /// What is known about a member, as of this node's last commit.
 pub(crate) fn known(inner: &Inner, node: NodeId) -> KnownMember {
     refresh(inner);
-    inner.known.lock().get(node)
+    inner.records.known.lock().get(node)
 }
 
 /// The state of one member.
@@ -185,7 +185,7 @@ pub(crate) fn state_of(inner: &Inner, node: NodeId) -> MemberState {
 pub(crate) fn address_if_up(inner: &Inner, node: NodeId) -> Result<String, SendError> {
     let address = inner.address_of(node).ok_or(SendError::UnknownNode(node))?;
     // The first check does not lock the documents, which keeps ordinary messages cheap.
-    if !inner.keeps_records || copied_state(inner, node) == MemberState::Serving {
+    if !inner.records.are_kept || copied_state(inner, node) == MemberState::Serving {
         return Ok(address);
     }
     let kind = match state_of(inner, node) {
@@ -204,7 +204,7 @@ pub(crate) fn address_if_up(inner: &Inner, node: NodeId) -> Result<String, SendE
 /// Copies the records that were committed since the last call.
 fn refresh(inner: &Inner) {
     let state = inner.state.read();
-    let mut known = inner.known.lock();
+    let mut known = inner.records.known.lock();
     for node in known.update(state.applied(), state.documents()) {
         inner.peers.liveness.restarted(node);
     }
@@ -215,7 +215,7 @@ fn copied_state(inner: &Inner, node: NodeId) -> MemberState {
     if node == inner.id() {
         return MemberState::Serving;
     }
-    let status = inner.known.lock().get(node).latest().map(|record| record.status);
+    let status = inner.records.known.lock().get(node).latest().map(|record| record.status);
     if let Some(RecordStatus::Stopped(_, at)) = status {
         return MemberState::Stopped { at };
     }

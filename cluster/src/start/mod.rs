@@ -26,13 +26,12 @@ use crate::config::{Config, Start, Timing, Tuning};
 use crate::disk::{self, Directory, Disk, Growth};
 use crate::identity::{self, Identity};
 use crate::level::{FIRST, LEVEL, Level};
+use crate::member_records::Records;
 use crate::network::{
-    Certificates, Handlers, Hello, Location, MemberProcess, Network, Peers, Port, Timeouts,
-    TlsPort, reachable,
+    Certificates, Handlers, Hello, Location, Network, Peers, Port, Timeouts, TlsPort, reachable,
 };
 use crate::node::{Inner, Progress, Proposal, Reader};
 use crate::raft::Raft;
-use crate::release::ReleaseNumber;
 use crate::secret::Secret;
 use crate::secrets::Secrets;
 use crate::shelf::Shelf;
@@ -200,7 +199,10 @@ pub(crate) async fn begin(
     let (readers, waiting_readers) = mpsc::channel(read::MAX_READERS);
     let (proposals, waiting_proposals) = mpsc::channel(proposal::MAX_PROPOSALS);
     let tasks = (readers, proposals, handle);
-    let inner = Arc::new(assemble(&config, &platform, &stores, &identity, peers, tasks)?);
+    let former_release = whereabouts::former_release(&*platform.disk, identity.member);
+    let records = Records::new(platform.tuning.keeps_member_records, former_release);
+    let inner = assemble(&config, &platform, &stores, &identity, (peers, records), tasks);
+    let inner = Arc::new(inner.map_err(|source| StartError::of_store(&config.data, source))?);
     inner.location.lock().addresses.push(advertised.clone());
     start_raft(&inner, stores, platform.log).await?;
     rpc_handlers::register(&inner);
@@ -242,11 +244,9 @@ fn assemble(
     platform: &Platform,
     stores: &Stores,
     identity: &Identity,
-    peers: Peers,
+    (peers, records): (Peers, Records),
     (readers, proposals, handle): (mpsc::Sender<Reader>, mpsc::Sender<Proposal>, Handle),
-) -> Result<Inner, StartError> {
-    let in_store = |source| StartError::of_store(&config.data, source);
-    let run = rand::random();
+) -> io::Result<Inner> {
     Ok(Inner {
         identity: RwLock::new(identity.clone()),
         address: platform.port.address(),
@@ -281,13 +281,9 @@ fn assemble(
         silent: Mutex::default(),
         leader_heard: Mutex::new(Instant::now()),
         has_lost_leader: AtomicBool::new(false),
-        led_until: stores.log.led_until(identity.node).map_err(in_store)?,
-        location: Mutex::new(Location { run, addresses: Vec::new() }),
-        process: MemberProcess { release: ReleaseNumber::own(), run: Some(run) },
-        former_release: whereabouts::former_release(&*platform.disk, identity.member),
-        keeps_records: platform.tuning.keeps_member_records,
-        known: Mutex::default(),
-        stopped_at: OnceLock::new(),
+        led_until: stores.log.led_until(identity.node)?,
+        location: Mutex::new(Location { run: rand::random(), addresses: Vec::new() }),
+        records,
         level: platform.level,
         // Until they have answered, members may have any level.
         lowest_level: AtomicU32::new(FIRST),
@@ -331,7 +327,7 @@ fn spawn_watchers(inner: &Arc<Inner>, log: LogPolicy) {
     tasks::spawn(ephemeral::watch(Arc::downgrade(inner)));
     tasks::spawn(space::watch(Arc::downgrade(inner)));
     tasks::spawn(upgrade::watch(Arc::downgrade(inner)));
-    if inner.keeps_records {
+    if inner.records.are_kept {
         tasks::spawn(announcements::run(Arc::downgrade(inner)));
     }
 }

@@ -21,7 +21,8 @@ use crate::stage::{SharedAcl, StageAcl};
 use turnpike_http::{Body, BodyError, Headers, Known, grpc};
 use turnpike_mapping::path::normalized;
 use turnpike_waf::{
-    Action, Inspection, Place, Request, Rule, Spellings, WebAcl, has_inserted_prefix,
+    Action, CustomResponse, Inspection, Place, Request, Rule, Spellings, WebAcl,
+    has_inserted_prefix,
 };
 
 /// Time after which an inspection on another thread starts no further test, and rejects the request.
@@ -240,12 +241,8 @@ fn inspect(
     let Rule { name, action, .. } = &acl.rules[decided];
     outcome.context_mut().is_allowed_by_acl = Some(matches!(action, Action::Allow(_)));
     if let Action::Block(response) = action {
-        let reason = format!("rule {name} of the web ACL {} blocked the request", shared.name);
-        if inspection.is_limited_to_share(&acl.rules[decided]) {
-            let reason = format!("{reason} below its limit, because this node has no majority");
-            return Err(Refusal::filtered(reason, response.clone()).caused_by_cluster());
-        }
-        return Err(Refusal::filtered(reason, response.clone()));
+        let is_share = inspection.is_limited_to_share(&acl.rules[decided]);
+        return Err(blocked(shared, name, response.clone(), is_share));
     }
     // Backends trust these headers, so callers must not be able to send them.
     let is_forged = located.request.headers.iter().any(|(name, _)| has_inserted_prefix(&name));
@@ -261,6 +258,21 @@ fn inspect(
         outcome.context_mut().changed_head(&located.request);
     }
     Ok(true)
+}
+
+/// The refusal for a rule that blocks. `is_share` says that only a share of its limit is exceeded.
+fn blocked(
+    acl: &SharedAcl,
+    rule: &str,
+    response: Option<Arc<CustomResponse>>,
+    is_share: bool,
+) -> Refusal {
+    let reason = format!("rule {rule} of the web ACL {} blocked the request", acl.name);
+    if is_share {
+        let reason = format!("{reason} below its limit, because this node has no majority");
+        return Refusal::filtered(reason, response).caused_by_cluster();
+    }
+    Refusal::filtered(reason, response)
 }
 
 /// Counts matches by route. The request has not been routed yet, and a later rule may have blocked it.
