@@ -270,7 +270,7 @@ def test_a_member_that_was_down_during_the_upgrade_has_the_former_release(
         assert (done.returncode == 0) == is_supported, done.stderr
         if not is_supported:
             create = voter.client("apigatewayv2").create_api
-            with pytest.raises(ClientError, match="may run a release before 0.2.0"):
+            with pytest.raises(ClientError, match=r"may run a release before 0\.2\.0"):
                 create(Name="of 0.2.0", ProtocolType="HTTP")
 
 
