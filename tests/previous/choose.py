@@ -50,6 +50,9 @@ def chosen_in(path: pathlib.Path, longest: dict[str, float]) -> list[str]:
         if isinstance(node, ast.FunctionDef) and node.name.startswith("test_")
     }
     if not functions.keys() & longest.keys():
+        # Methods share a costly fixture, and the scenarios that run alone record no costs.
+        if not functions or "pytestmark = pytest.mark.alone" in path.read_text():
+            return []
         sys.exit(f"{COSTS} has no costs of {file}; complete a full tests/run first")
     chosen = [
         name
