@@ -202,11 +202,15 @@ def test_the_route_needs_the_permission_to_describe_health(one: Node) -> None:
             assert response.status == status and text in response.text
 
 
-def test_a_node_that_is_down_is_unknown(tmp_path, backend: str) -> None:
+def test_a_killed_node_is_unknown_and_a_stopped_one_is_left_out(tmp_path, backend: str) -> None:
     with nodes(tmp_path, 3) as (first, second, third):
         backends(first, "add", "orders", backend)
         third.stop()
-        expected = {"healthy": sorted([first.number, second.number]), "unknown": [third.number]}
+        expected = {"healthy": sorted([first.number, second.number])}
+        eventually(lambda: states(first, "orders") == {backend: expected}, what="a stopped node")
+        third.start().wait_ready()
+        third.kill()
+        expected["unknown"] = [third.number]
         eventually(lambda: states(first, "orders") == {backend: expected}, what="an unknown node")
         assert f"no response from node {third.number}" in failure(first, "drain", "orders", backend)
         assert set(states(first, "orders")[backend]) == {"draining", "unknown"}

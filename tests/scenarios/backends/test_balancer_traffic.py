@@ -10,7 +10,7 @@ import types
 import pytest
 
 from certificates import self_signed
-from conftest import eventually, fetch, free_port, serve
+from conftest import WORKERS, eventually, fetch, free_port, serve
 from declared_pools import QUICK_CHECKS, Balancer, Group
 from dns_server import DnsServer
 from http_apis import HttpApi
@@ -363,9 +363,10 @@ def test_a_rolling_restart_behind_a_name_loses_no_post(node, dns, servers):
 
 def test_real_servers_get_all_of_a_chunked_upload(node, dns, servers):
     url = proxy(node, named(dns, servers))("/a")
-    responses = [fetch(url, "POST", body=iter([b"x" * 10_000] * 20)) for _ in servers]
-    received = {it.text: it.headers["X-Received"] for it in responses}
-    assert received == {server.host: "200000" for server in servers}
+    # Each worker takes its own turns, and one of them gets a request for each server.
+    responses = [fetch(url, "POST", body=iter([b"x" * 10_000] * 20)) for _ in servers * WORKERS]
+    received = {(it.text, it.headers["X-Received"]) for it in responses}
+    assert received == {(server.host, "200000") for server in servers}
 
 
 def test_posts_around_the_end_of_a_real_servers_keep_alive_time_succeed(node, dns, servers):
