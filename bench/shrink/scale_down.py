@@ -19,7 +19,7 @@ from shrinking import RATE, Callers, Seller, admitted, learners, states, stop_to
 
 LEARNERS, REMAINING = 10, 2
 # The number of deployments and of broadcasts whose median is reported.
-SAMPLES = 9
+SAMPLES = 41
 
 Figures = dict[str, object]
 
@@ -47,7 +47,7 @@ class ReadmeExample:
         self.made, self.node, self.served = json.loads(done.stdout), node, 0
 
     def call(self, node: Node) -> int:
-        url = node.url(self.made["api"], "live", "/books")
+        url = node.url(self.made["api"]["id"], "live", "/books")
         status: int = ask(url, self.made["apiKey"]["value"]).status
         self.served += status == 200
         return status
