@@ -199,6 +199,8 @@ class TestThreeVoters:
             assert release.settled(3) == release.cluster
         assert release.uids() == before, "the voters that stay are not restarted"
 
+    # A node that is starved of CPU or disk time rejects requests that wait for a lease or a token.
+    @pytest.mark.alone
     def test_learners_scale_from_two_to_six_and_back_and_no_call_fails(self, release):
         def scale(count):
             release.kubectl("scale", "statefulset/turnpike-learner", "--replicas", count)
@@ -213,7 +215,9 @@ class TestThreeVoters:
             scale(2)
             eventually(lambda: len(release.pods()) == 5, within=180, pause=1)
             callers.wait_for(60)
-        assert set(callers.statuses) == {200}, release.logs()
+        for api in (seller.store.api, seller.throttled):
+            print(service.command("failures", api, "prod").stdout)
+        assert set(callers.statuses) == {200}, f"{callers.results}\n{release.logs()}"
         stopped = [node for node, state in states(service).items() if state == "stopped"]
         assert len(stopped) == 4
         shares = [admitted(call, [service], 8) for call in (seller.call, seller.call_throttled)]
