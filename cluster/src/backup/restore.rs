@@ -42,6 +42,8 @@ const SINGLE_PARTS: usize = 4096;
 /// Maximum size of all documents of a backup that is restored, in bytes. Every node stores them
 /// all. A shared value counts once.
 const MAX_DOCUMENTS: u64 = 16 * 1024 * 1024 * 1024;
+/// Maximum number of attempts at the first transaction while the cluster writes its own documents.
+const MAX_ATTEMPTS: usize = 20;
 
 /// A restore that is under way, or was interrupted.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -181,60 +183,79 @@ async fn restore<R: Read + Seek + Send + 'static>(
         rewind(&mut backup)?;
         Ok((summary, Source::open(backup, is_own)?))
     });
-    let (summary, mut source) = verified.await?;
+    let (summary, source) = verified.await?;
     let size = summary.content.min(summary.bytes - summary.blob_bytes);
     if size > MAX_DOCUMENTS {
         return Err(RestoreError::TooLarge(size));
     }
     space::check_file(&cluster.inner, summary.blob_bytes)?;
     cluster.fresh().await?;
-    let mut existing = cluster.read(|view| Existing::survey(view, is_kept))?;
-    source.kept = std::mem::take(&mut existing.kept);
+    let existing = cluster.read(|view| Existing::survey(view, is_kept))?;
     let parts = summary.header.documents + existing.left.len() as u64;
     let is_small = summary.content <= SINGLE_BYTES as u64 && parts <= SINGLE_PARTS as u64;
     let (begun, source) = if is_small && summary.blobs == 0 {
-        at_once(cluster, &existing, source).await?
+        at_once(cluster, existing, source).await?
     } else {
         let header = &summary.header;
         let marker =
             Restoring { cluster: header.cluster, index: header.index, documents: header.documents };
-        step_by_step(cluster, &existing, &marker, source).await?
+        step_by_step(cluster, existing, &marker, source).await?
     };
     let documents = summary.header.documents - source.left_out;
     Ok(Restored { index: begun, documents, left_out: source.left_out })
 }
 
+/// Commits the first transaction, on the condition that the cluster's documents are as surveyed.
+/// Nodes write their own documents at any time, such as audit events and the members' records. A
+/// conflict with those leads to a new survey and another attempt.
+async fn begin(
+    cluster: &Cluster,
+    existing: &mut Existing,
+    changes: impl Fn(&Existing) -> Vec<Change>,
+) -> Result<Index, RestoreError> {
+    for _ in 0..MAX_ATTEMPTS {
+        let conditions = vec![existing.unchanged()];
+        match cluster.commit(Transaction { conditions, changes: changes(existing) }).await {
+            Ok(committed) => return Ok(committed.index),
+            Err(TransactError::Conflict { .. }) => {}
+            Err(error) => return Err(cut_short(error)),
+        }
+        cluster.fresh().await?;
+        match cluster.read(|view| Existing::survey(view, existing.is_kept)) {
+            Ok(current) if current.left == existing.left => *existing = current,
+            Ok(_) | Err(_) => break,
+        }
+    }
+    Err(RestoreError::Overtaken)
+}
+
 /// Restores the backup by one transaction.
 async fn at_once<R: Read + Send + 'static>(
     cluster: &Cluster,
-    existing: &Existing,
+    mut existing: Existing,
     source: Source<R>,
 ) -> Result<(Index, Source<R>), RestoreError> {
-    let (mut changes, source) = next(cluster, source, SINGLE_BYTES, SINGLE_PARTS).await?;
-    let clearing = existing.left.iter().map(|key| Change::Delete { key: key.clone() });
-    changes.splice(0..0, clearing);
-    let transaction = Transaction { conditions: vec![existing.unchanged()], changes };
-    match cluster.commit(transaction).await {
-        Ok(committed) => Ok((committed.index, source)),
-        Err(TransactError::Conflict { .. }) => Err(RestoreError::Overtaken),
-        Err(error) => Err(cut_short(error)),
-    }
+    let (documents, mut source) = next(cluster, source, SINGLE_BYTES, SINGLE_PARTS).await?;
+    let changes = |existing: &Existing| {
+        let clearing = existing.left.iter().map(|key| Change::Delete { key: key.clone() });
+        clearing.chain(documents.iter().filter(|it| !existing.keeps(it)).cloned()).collect()
+    };
+    let index = begin(cluster, &mut existing, changes).await?;
+    source.left_out += documents.iter().filter(|it| existing.keeps(it)).count() as u64;
+    Ok((index, source))
 }
 
 /// Restores the backup by as many transactions as it takes.
 async fn step_by_step<R: Read + Send + 'static>(
     cluster: &Cluster,
-    existing: &Existing,
+    mut existing: Existing,
     marker: &Restoring,
     mut source: Source<R>,
 ) -> Result<(Index, Source<R>), RestoreError> {
     let value = disk::pack(marker).map_err(cut_short)?;
-    let begin = Transaction::new().when(existing.unchanged()).put(RESTORE_MARKER, value);
-    let begun = match cluster.commit(begin).await {
-        Ok(committed) => committed.index,
-        Err(TransactError::Conflict { .. }) => return Err(RestoreError::Overtaken),
-        Err(error) => return Err(cut_short(error)),
-    };
+    let marking = Transaction::new().put(RESTORE_MARKER, value).changes;
+    let begun = begin(cluster, &mut existing, |_| marking.clone()).await?;
+    source.kept = existing.kept;
     tracing::info!(documents = marker.documents, index = marker.index, "restoring a backup");
     let left: Vec<_> = existing.left.iter().filter(|key| *key != RESTORE_MARKER).collect();
     for keys in left.chunks(STEP_PARTS) {
@@ -318,12 +339,13 @@ struct Existing {
     left: Vec<String>,
     /// The keys of the documents that stay.
     kept: BTreeSet<Arc<str>>,
+    is_kept: IsOwn,
 }
 
 impl Existing {
-    fn survey(view: &View<'_>, is_own: IsOwn) -> Result<Self, RestoreError> {
+    fn survey(view: &View<'_>, is_kept: IsOwn) -> Result<Self, RestoreError> {
         let is_foreign = |key: &Arc<str>| {
-            **key == *RESTORE_MARKER || !(is_own(key) || key.starts_with(OWN_PREFIX))
+            **key == *RESTORE_MARKER || !(is_kept(key) || key.starts_with(OWN_PREFIX))
         };
         let foreign = || view.state.documents().keys().filter(is_foreign);
         let interrupted = view.get(RESTORE_MARKER).is_some();
@@ -342,7 +364,13 @@ impl Existing {
             count: view.count(""),
             left: foreign().map(|key| key.to_string()).chain(blobs).collect(),
             kept,
+            is_kept,
         })
+    }
+
+    /// Whether a change would replace a document that stays.
+    fn keeps(&self, change: &Change) -> bool {
+        matches!(change, Change::Put { key, .. } if self.kept.contains(key.as_str()))
     }
 
     /// The condition that nothing has changed since.

@@ -235,6 +235,42 @@ async fn of_two_restores_the_one_that_began_later_goes_on() {
     assert!(found == expected, "{} documents of {}", found.len(), expected.len());
 }
 
+#[tokio::test]
+async fn a_write_while_a_restore_starts_stops_it_only_if_it_is_a_users() {
+    let first = Sandbox::one_node().await;
+    // One frame, which is read after the restore has found the cluster empty.
+    let contents = Transaction::new().put("large", vec![1; 100_000]).put("event/1", "the backup's");
+    first.nodes[0].transact(contents).await.expect("committed");
+    let bytes = bytes_of(&first.nodes[0]).await;
+    for (key, expected) in [
+        ("own", Some((2, "the backup's"))),
+        ("event/2", Some((2, "the backup's"))),
+        ("event/1", Some((1, "meanwhile"))),
+        ("a user's", None),
+    ] {
+        let second = Sandbox::one_node().await;
+        let (to, runtime) = (&second.nodes[0], tokio::runtime::Handle::current());
+        let mut writer = Some(to.clone());
+        let trap = Trap::new(bytes.clone(), move || {
+            let Some(writer) = writer.take() else { return Ok(()) };
+            let write = writer.transact(Transaction::new().put(key, "meanwhile"));
+            runtime.block_on(write).map(drop).map_err(io::Error::other)
+        });
+        let is_kept = |key: &str| is_own(key) || key.starts_with("event/");
+        let restored = to.restore_beside(trap, is_own, is_kept).await;
+        let found = documents(to);
+        assert_eq!(found[key], b"meanwhile");
+        let Some((count, event)) = expected else {
+            assert!(matches!(restored, Err(RestoreError::Overtaken)), "{restored:?}");
+            assert_eq!(found.len(), 1);
+            continue;
+        };
+        let restored = restored.expect(key);
+        assert_eq!((restored.documents, restored.left_out), (count, 2 - count), "{key}");
+        assert_eq!((found["large"].len(), &found["event/1"][..]), (100_000, event.as_bytes()));
+    }
+}
+
 /// Keeps three blobs with a document each.
 async fn fill_with_blobs(node: &Cluster) -> Vec<(BlobId, Vec<u8>)> {
     let mut kept = Vec::new();
