@@ -14,7 +14,6 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use turnpike_cluster::{Cluster, Message};
 
 use super::draw_messages::{DrawThrottle, DrawTokens, Drawn, Visit};
-use super::limits::Rate;
 use super::local_tokens::{Drawing, LocalTokens, Shortage};
 use super::membership::Membership;
 use super::shared_bucket::SharedBucket;
@@ -32,9 +31,6 @@ const RETRY_DELAY: Duration = Duration::from_millis(50);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 /// Maximum number of requests that wait for the same tokens.
 const MAX_WAITING: usize = 10_000;
-/// The part of a key's limit that all nodes together may draw without a need. A key that stays far
-/// below its limit then draws once in the tokens' lifetime.
-const SPARE_SHARE: f64 = 0.01;
 /// Number of buckets on a node above which idle ones are dropped.
 const MAX_IDLE_BUCKETS: usize = 10_000;
 
@@ -156,10 +152,7 @@ impl RateLimiter {
     /// Draws tokens from the bucket's owner, be it this node. None if the owner did not answer.
     async fn draw(&self, local: &LocalTokens) -> Option<()> {
         let before = self.0.now();
-        let mut ask = DrawTokens::next(local, before);
-        let Rate { per_second, burst } = local.rate;
-        let spare = per_second.min(burst as f64) * SPARE_SHARE / self.nodes() as f64;
-        ask.wanted = ask.wanted.max(spare as u64);
+        let ask = DrawTokens::for_plan(local, self.nodes(), before);
         let drawn = self.0.ask(&local.bucket, &ask, Inner::draw).await;
         local.is_cut_off.store(drawn.is_none(), Ordering::Release);
         drawn?.add_to(local, before, self.0.now());
