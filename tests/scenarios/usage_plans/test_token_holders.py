@@ -300,3 +300,15 @@ def test_invalid_tags_and_values_are_rejected(three, client, issuer):
         rejected("CLAIM=VALUE", client.create_api_key, value=f"{TAG} {value}")
     rejected("WebSocket", second.tag_resource, ResourceArn=socket_stage, Tags={TAG: "sub"})
     rejected("WebSocket", second.create_stage, ApiId=socket, StageName="new", Tags={TAG: "sub"})
+
+
+def test_a_holder_that_no_majority_can_enroll_is_not_blamed(tmp_path, pool_environment, issuer):
+    with nodes(tmp_path, 3, lambda _: {"environment": pool_environment}) as (alone, *others):
+        shop = Shop([alone], issuer)
+        shop.plan(holders=2)
+        for node in others:
+            node.kill()
+        assert shop.ask(tenant=tenant()).status == 429
+        command = ("failures", shop.id, "prod", "--output", "json")
+        failures = eventually(lambda: json.loads(alone.command(*command).stdout)["failures"])
+        assert [it["responseType"] for it in failures] == ["CLUSTER_UNAVAILABLE"]

@@ -42,7 +42,9 @@ pub(crate) async fn identify(
     }
     let holder = Holder { value: &value, api: &stage.api, stage: &stage.name };
     let key = key_cache.access_of_holder(holder).await.map_err(|error| match error {
-        NotEnrolled::Busy | NotEnrolled::Catalog(_) => Refusal::throttled(error.to_string()),
+        NotEnrolled::Busy | NotEnrolled::Catalog(_) => {
+            Refusal::throttled(error.to_string()).caused_by_cluster()
+        }
         _ => forbidden(error.to_string()),
     })?;
     outcome.context_mut().key = Some(Arc::clone(&key));
