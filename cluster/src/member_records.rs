@@ -1,5 +1,5 @@
-//! What a node knows about the process of each member: the member's record in the log, and the
-//! process that last responded to a probe.
+//! The last known process of each member, from the member's record in the log and from the latest
+//! probe.
 //!
 //! A record is an ordinary document, so nodes of all releases replicate it. A probe can be newer than
 //! the record, because a node may start without a majority, or with a release that writes no records.
@@ -18,7 +18,7 @@ use crate::{Index, NodeId};
 /// Prefix of the members' records.
 pub(crate) const MEMBER_RECORDS: &str = "cluster/members/";
 
-/// What a node knows about its own process and those of the other members.
+/// This node's process, and the last known processes of the other members.
 pub(crate) struct Records {
     /// This node's release, and a random number that tells its processes apart.
     pub(crate) process: MemberProcess,
@@ -52,7 +52,7 @@ pub(crate) struct MemberRecord {
     pub(crate) status: RecordStatus,
 }
 
-/// What a record states, and who wrote it.
+/// The status in a record, which also implies the record's writer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RecordStatus {
     /// The member was already down when records began, so its release is an estimate.
@@ -106,7 +106,7 @@ impl fmt::Display for MemberRecord {
     }
 }
 
-/// What is known about one member.
+/// One member's record and latest probe.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct KnownMember {
     /// The revision of the member's record; 0 if there is no record.

@@ -82,7 +82,7 @@ pub(crate) async fn identify(inner: &Arc<Inner>) {
     join_all(unknown.map(|member| probe(Arc::clone(inner), member.id))).await;
 }
 
-/// What a probe has found out.
+/// The result of a probe.
 struct ProbeResult {
     process: MemberProcess,
     /// A node before 0.3.0 sends no report.

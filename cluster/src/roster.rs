@@ -168,7 +168,7 @@ pub(crate) fn roster(inner: &Inner) -> Roster {
     Roster(entries.into_iter().map(with_estimate).collect())
 }
 
-/// What is known about a member, as of this node's last commit.
+/// A member's record and latest probe, as of this node's last commit.
 pub(crate) fn known(inner: &Inner, node: NodeId) -> KnownMember {
     refresh(inner);
     inner.records.known.lock().get(node)

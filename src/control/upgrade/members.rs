@@ -25,7 +25,7 @@ const SECOND_CLUSTER: Rule<'_> = Rule {
     remedy: "Remove the member from the other cluster, or stop that cluster's nodes.",
 };
 
-/// What a running cluster's status shows about its members. A backup shows none of it.
+/// The problems of members that a running cluster's status shows. A backup shows none.
 #[derive(Default)]
 pub struct MemberProblems {
     /// The members that do not respond.
