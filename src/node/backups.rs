@@ -121,6 +121,8 @@ pub(super) async fn receive(
         ));
     }
     let file = check_secrets(shared.control.catalog.clone(), head, file).await?;
+    // The cluster may have got documents during the upload, and must then keep its settings.
+    shared.cluster.can_restore(keys::is_kept).await.map_err(refused)?;
     let (file, adopted) = adopt_settings(&shared.control.catalog, file).await?;
     let restored = shared.cluster.restore_beside(file, keys::is_own, keys::is_kept);
     let restored = restored.await.map_err(refused)?;

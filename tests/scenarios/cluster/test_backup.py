@@ -52,7 +52,7 @@ def refusal(done):
     return done.stderr
 
 
-def upload(node, body, stated=None):
+def upload(node, body, stated=None, pieces=None):
     """Sends a backup as another client would, which states this hash of it."""
     url = node.admin + "/_turnpike/cluster/restore"
     request = botocore.awsrequest.AWSRequest("POST", url, data=body)
@@ -60,7 +60,7 @@ def upload(node, body, stated=None):
     botocore.auth.SigV4Auth(
         botocore.credentials.Credentials(KEY, SECRET), "apigateway", "us-east-1"
     ).add_auth(request)
-    return fetch(url, "POST", dict(request.headers), body)
+    return fetch(url, "POST", dict(request.headers), pieces or body)
 
 
 def names(node):
@@ -404,3 +404,20 @@ def test_backups_of_the_first_release_are_restored_without_packages(tmp_path):
     with nodes(tmp_path / "first again", 1, lambda _: place["first again"]) as (node,):
         answer(turnpike(node, "restore", files["present"], "--output", "json"))
         assert [found["id"] for found in node.client().get_rest_apis()["items"]] == [api]
+
+
+def test_a_restore_that_is_overtaken_during_its_upload_changes_no_setting(new, tmp_path):
+    scope = lambda: answer(turnpike(new, "throttles", "--output", "json"))["scope"]
+    assert turnpike(new, "throttles", "--scope", "node").returncode == 0
+    assert turnpike(new, "backup", tmp_path / "backup").returncode == 0
+    assert turnpike(new, "throttles", "--scope", "cluster").returncode == 0
+    body = (tmp_path / "backup").read_bytes()
+
+    def pieces():
+        yield body[:8]
+        assert scope() == "cluster"
+        new.client().create_rest_api(name="meanwhile")
+        yield body[8:]
+
+    assert upload(new, body, pieces=pieces()).status == 409
+    assert scope() == "cluster"
