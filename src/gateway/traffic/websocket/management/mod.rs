@@ -27,10 +27,12 @@ use super::stage_connections::Audience;
 use crate::execute::Owner;
 use crate::message::Request;
 use crate::stage::{Bucket, Directory, Throttles};
+use crate::usage::Shortage;
 use responses::Refusal;
 use target::Subject;
 use turnpike_http::{BodyError, Reply};
 use turnpike_iam::CallerCache;
+use turnpike_observe::failures::{FailureCounters, ResponseType};
 
 pub use target::Target;
 
@@ -120,8 +122,15 @@ impl Management {
         })?;
         authentication::authorize(claim, (&head, &body), &target, callers, &self.owner).await?;
         // After the authorization, so that only authorized calls count towards the limit.
-        if let Some(rate_limit) = &self.rate_limit {
-            rate_limit.admit().await.map_err(|_| Refusal::too_many())?;
+        if let Some(rate_limit) = &self.rate_limit
+            && let Err((_, shortage)) = rate_limit.admit().await
+        {
+            if shortage == Shortage::Cluster {
+                let stage = Some([&*target.stage.api, &*target.stage.stage]);
+                let counters = FailureCounters::default();
+                counters.response(stage, ResponseType::ClusterUnavailable).increment(1);
+            }
+            return Err(Refusal::too_many());
         }
         self.perform(request, target, body).await
     }
