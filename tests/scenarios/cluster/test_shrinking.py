@@ -1,5 +1,6 @@
 """Members that stop or fail take no limit, report or feature with them."""
 
+import concurrent.futures
 import json
 import os
 import pathlib
@@ -152,6 +153,42 @@ def test_rejections_without_a_majority_are_not_blamed_on_callers(tmp_path):
         assert statuses == [200] * 10 + [403] * 21
         expected = ["WAF_FILTERED", *["CLUSTER_UNAVAILABLE"] * 2]
         eventually(lambda: failure_types(alone, blocked)[:3] == expected)
+
+
+def test_calls_of_connections_without_a_majority_are_not_blamed_on_callers(tmp_path):
+    place = {"environment": {"TURNPIKE_WEBSOCKET_CALLS_PER_SECOND": "2"}}
+    with nodes(tmp_path, 3, lambda _: place) as (alone, *others):
+        chat = sockets.make(alone, {"$default": sockets.mock("{}")})
+        for node in others:
+            node.kill()
+        labels = f'api="{chat}",stage="prod",type="CLUSTER_UNAVAILABLE"'
+
+        def is_counted():
+            status = sockets.signed("GET", alone.url(chat, "prod", "/@connections/none")).status
+            count = alone.figures().get(f"turnpike_gateway_responses_total{{{labels}}}", "0")
+            return status == 429 and count != "0"
+
+        eventually(is_counted)
+
+
+@pytest.mark.alone
+def test_a_short_pause_of_a_node_costs_no_token_and_is_not_blamed_on_callers(tmp_path):
+    with nodes(tmp_path, 2) as (first, paused):
+        client, (api, url) = first.client(), keyed_api(first)
+        plan = make_plan(client, api, throttle={"rateLimit": 0.01, "burstLimit": 1})
+        # Each node owns the buckets of about half of the keys.
+        keys = [make_key(client, plan)[1] for _ in range(24)]
+        with concurrent.futures.ThreadPoolExecutor(2 * len(keys)) as pool:
+            paused.process.send_signal(signal.SIGSTOP)
+            calls = {key: [pool.submit(ask, url("/pets"), key) for _ in range(2)] for key in keys}
+            concurrent.futures.wait([it for two in calls.values() for it in two], timeout=0.6)
+            waiting = [key for key, two in calls.items() if not any(it.done() for it in two)]
+            paused.process.send_signal(signal.SIGCONT)
+        statuses = {tuple(sorted(it.result().status for it in two)) for two in calls.values()}
+        assert waiting and statuses == {(200, 429)}
+        requests = f'turnpike_plan_requests_total{{plan="{plan}",outcome="%s"}}'
+        counts = [int(first.figures()[requests % it]) for it in ("unavailable", "throttled")]
+        assert sum(counts) == len(keys) and min(counts) > 0
 
 
 def blocking_above(node, limit):

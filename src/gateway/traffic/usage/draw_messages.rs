@@ -11,10 +11,6 @@ use super::limits::Rate;
 use super::local_tokens::LocalTokens;
 use super::shared_bucket::{Draw, LastLevel, SharedBucket, TOKEN_LIFETIME};
 
-/// The part of a key's limit that all nodes together may draw without a need. A key that stays far
-/// below its limit then draws once in the tokens' lifetime.
-const SPARE_SHARE: f64 = 0.01;
-
 /// Asks a bucket's owner for tokens.
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct DrawTokens {
@@ -91,19 +87,6 @@ impl DrawTokens {
         }
     }
 
-    /// The next request for the tokens of a usage plan, in a cluster of `nodes` members.
-    pub(super) fn for_plan(local: &LocalTokens, nodes: u64, now: u64) -> Self {
-        let ask = Self::next(local, now);
-        // A slow owner still serves each draw that has timed out, and those tokens are lost. Retries
-        // therefore ask for none until the owner responds.
-        if local.is_cut_off.load(Ordering::Acquire) {
-            return Self { wanted: 0, ..ask };
-        }
-        let Rate { per_second, burst } = local.rate;
-        let spare = per_second.min(burst as f64) * SPARE_SHARE / nodes as f64;
-        Self { wanted: ask.wanted.max(spare as u64), ..ask }
-    }
-
     /// Serves the request on the owner.
     pub(super) fn serve(&self, bucket: &mut SharedBucket, visit: Visit) -> Drawn {
         let (tokens, retry_after) = bucket.draw(&self.draw(visit), visit.share, visit.now);
@@ -151,21 +134,6 @@ impl Drawn {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn only_the_first_draw_that_times_out_costs_tokens() {
-        let rate = Rate { per_second: 50.0, burst: 60 };
-        let local = LocalTokens::new(String::new(), rate);
-        local.waiting.store(10, Ordering::Relaxed);
-        let mut bucket = SharedBucket::new(rate, Duration::ZERO);
-        let visit = Visit { node: 2, process: 1, share: 1.0, now: Duration::ZERO };
-        // Whether the previous draw has timed out, and the bucket's level after this one.
-        for (is_cut_off, level) in [(false, 50.0), (true, 50.0), (true, 50.0), (false, 40.0)] {
-            local.is_cut_off.store(is_cut_off, Ordering::Relaxed);
-            let drawn = DrawTokens::for_plan(&local, 3, 0).serve(&mut bucket, visit);
-            assert_eq!((drawn.level, drawn.retry_after), (level, Duration::ZERO));
-        }
-    }
 
     /// Nodes of earlier releases send rate and burst as fields of their own.
     #[test]

@@ -43,6 +43,9 @@ pub(super) struct LocalTokens {
     pub(super) last_level: Mutex<Option<(u64, f64, Instant)>>,
     /// Whether the last draw failed.
     pub(super) is_cut_off: AtomicBool,
+    /// The end of the time after a late draw in which the requests that it has delayed may exceed
+    /// the burst.
+    pub(super) delayed_until: AtomicU64,
     /// The part of the rate that this node's side of the cluster cannot use.
     withheld: RefillTime,
     is_drawing: AtomicBool,
@@ -64,6 +67,7 @@ impl LocalTokens {
             wanted: AtomicU64::new(1),
             last_level: Mutex::default(),
             is_cut_off: AtomicBool::new(false),
+            delayed_until: AtomicU64::new(0),
             withheld: RefillTime::default(),
             is_drawing: AtomicBool::new(false),
             drawing_ended: Notify::new(),

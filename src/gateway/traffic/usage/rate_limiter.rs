@@ -14,15 +14,16 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use turnpike_cluster::{Cluster, Message};
 
 use super::draw_messages::{DrawThrottle, DrawTokens, Drawn, Visit};
+use super::limits::Rate;
 use super::local_tokens::{Drawing, LocalTokens, Shortage};
 use super::membership::Membership;
-use super::shared_bucket::SharedBucket;
+use super::shared_bucket::{SharedBucket, TOKEN_LIFETIME};
 use super::shared_throttle::Owners;
 use super::waiters::Waiter;
 
 /// Time for which a member that refuses connections, or is still starting, owns no buckets.
 const PASSED_OVER: Duration = Duration::from_millis(500);
-/// Timeout for an answer of a bucket's owner.
+/// Time after which a bucket's owner is late with its answer.
 const OWNER_TIMEOUT: Duration = Duration::from_millis(300);
 /// Delay before another attempt to reach a bucket's owner, which may be another node by then.
 const RETRY_DELAY: Duration = Duration::from_millis(50);
@@ -31,6 +32,9 @@ const RETRY_DELAY: Duration = Duration::from_millis(50);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 /// Maximum number of requests that wait for the same tokens.
 const MAX_WAITING: usize = 10_000;
+/// The part of a key's limit that all nodes together may draw without a need. A key that stays far
+/// below its limit then draws once in the tokens' lifetime.
+const SPARE_SHARE: f64 = 0.01;
 /// Number of buckets on a node above which idle ones are dropped.
 const MAX_IDLE_BUCKETS: usize = 10_000;
 
@@ -111,15 +115,17 @@ impl RateLimiter {
     ///
     /// Waits for a while where the bucket's owner can't be reached.
     pub(super) async fn take(&self, local: &LocalTokens) -> Result<(), Shortage> {
-        if local.take(self.0.now()) || Box::pin(self.wait_for_token(local)).await {
+        let arrived = self.0.now();
+        if local.take(arrived) || Box::pin(self.wait_for_token(local)).await {
             return Ok(());
         }
-        let share = if local.is_cut_off.load(Ordering::Acquire) {
+        let is_delayed = arrived < local.delayed_until.load(Ordering::Acquire);
+        let share = if is_delayed || local.is_cut_off.load(Ordering::Acquire) {
             0.0
         } else {
             self.0.membership.load().share(local.prefers_serving.load(Ordering::Relaxed))
         };
-        Err(local.shortage(share, self.0.now()))
+        Err(local.shortage(share, arrived))
     }
 
     async fn wait_for_token(&self, local: &LocalTokens) -> bool {
@@ -137,7 +143,7 @@ impl RateLimiter {
             tokio::pin!(ended);
             ended.as_mut().enable();
             if let Some(_drawing) = Drawing::begin(local) {
-                if self.draw(local).await.is_none() {
+                if self.draw(local, deadline).await.is_none() {
                     if Instant::now() + RETRY_DELAY > deadline {
                         return false;
                     }
@@ -150,19 +156,33 @@ impl RateLimiter {
     }
 
     /// Draws tokens from the bucket's owner, be it this node. None if the owner did not answer.
-    async fn draw(&self, local: &LocalTokens) -> Option<()> {
+    async fn draw(&self, local: &LocalTokens, deadline: Instant) -> Option<()> {
         let before = self.0.now();
-        let ask = DrawTokens::for_plan(local, self.nodes(), before);
-        let drawn = self.0.ask(&local.bucket, &ask, Inner::draw).await;
+        let mut ask = DrawTokens::next(local, before);
+        let Rate { per_second, burst } = local.rate;
+        let spare = per_second.min(burst as f64) * SPARE_SHARE / self.nodes() as f64;
+        ask.wanted = ask.wanted.max(spare as u64);
+        // A slow owner still serves a draw that has timed out, and those tokens are lost. The draw
+        // therefore waits until the owner would count as silent.
+        let timeout = |owner| {
+            let silence = self.0.cluster.silence(owner).unwrap_or(Duration::MAX);
+            let left = deadline.saturating_duration_since(Instant::now());
+            (REQUEST_TIMEOUT / 2).saturating_sub(silence).min(left).max(OWNER_TIMEOUT)
+        };
+        let drawn = self.0.ask(&local.bucket, &ask, Inner::draw, timeout).await;
+        let now = self.0.now();
         local.is_cut_off.store(drawn.is_none(), Ordering::Release);
-        drawn?.add_to(local, before, self.0.now());
+        if Duration::from_nanos(now.saturating_sub(before)) >= OWNER_TIMEOUT + self.allowance() {
+            local.delayed_until.store(now + TOKEN_LIFETIME.as_nanos() as u64, Ordering::Release);
+        }
+        drawn?.add_to(local, before, now);
         Some(())
     }
 }
 
 impl Owners for RateLimiter {
     async fn draw_throttle(&self, ask: DrawThrottle) -> Option<Drawn> {
-        self.0.ask(&ask.tokens.bucket, &ask, Inner::draw_throttle).await
+        self.0.ask(&ask.tokens.bucket, &ask, Inner::draw_throttle, |_| OWNER_TIMEOUT).await
     }
 }
 
@@ -192,6 +212,7 @@ impl Inner {
         bucket: &str,
         ask: &M,
         serve: fn(&Self, u64, &M) -> Drawn,
+        timeout: impl Fn(u64) -> Duration,
     ) -> Option<Drawn> {
         let members = self.membership.load().size();
         for _ in 0..members {
@@ -202,7 +223,7 @@ impl Inner {
             if owner == self.cluster.id() {
                 return Some(serve(self, owner, ask));
             }
-            match self.cluster.send(owner, ask.clone(), OWNER_TIMEOUT).await {
+            match self.cluster.send(owner, ask.clone(), timeout(owner)).await {
                 Ok(drawn) => return Some(drawn),
                 Err(error) if error.is_gone() || error.is_too_early() => {
                     self.passed_over.lock().insert(owner, Instant::now());
