@@ -92,7 +92,7 @@ pub(super) async fn may_receive(shared: &Shared) -> Result<Answer, Error> {
 pub(super) async fn receive(
     shared: &Shared,
     head: &Call,
-    mut payload: Payload,
+    payload: Payload,
     signed: Option<String>,
 ) -> Result<Answer, Error> {
     let _turn = shared.restoring.try_lock().map_err(|_| {
@@ -102,24 +102,7 @@ pub(super) async fn receive(
         )
     })?;
     shared.cluster.can_restore(keys::is_kept).await.map_err(refused)?;
-    let not_stored = |error: io::Error| {
-        Error::unavailable(format!(
-            "Can't store the backup in the node's data directory for verification: {error}."
-        ))
-    };
-    let mut file = shared.cluster.scratch().map_err(not_stored)?;
-    let mut hash = Context::new(&SHA256);
-    // Into the page cache: a piece takes no longer than to copy it.
-    let take = |piece: &[u8]| {
-        hash.update(piece);
-        file.write_all(piece).map_err(not_stored)
-    };
-    listener::stream(&mut payload, head, MAX_BACKUP, take).await?;
-    if signed.is_some_and(|signed| signed != hex::encode(hash.finish().as_ref())) {
-        return Err(Error::bad_request(
-            "The uploaded backup does not match the signed SHA-256 hash. Nothing was restored.",
-        ));
-    }
+    let file = store_upload(&shared.cluster, head, payload, signed).await?;
     let file = check_secrets(shared.control.catalog.clone(), head, file).await?;
     // The cluster may have got documents during the upload, and must then keep its settings.
     shared.cluster.can_restore(keys::is_kept).await.map_err(refused)?;
@@ -150,6 +133,34 @@ pub(super) async fn receive(
         "absent": settled.absent,
     });
     Ok(Answer::json(200, answer))
+}
+
+/// Writes an uploaded backup to a scratch file, and compares it with the signed hash.
+async fn store_upload(
+    cluster: &Cluster,
+    head: &Call,
+    mut payload: Payload,
+    signed: Option<String>,
+) -> Result<Scratch, Error> {
+    let not_stored = |error: io::Error| {
+        Error::unavailable(format!(
+            "Can't store the backup in the node's data directory for verification: {error}."
+        ))
+    };
+    let mut file = cluster.scratch().map_err(not_stored)?;
+    let mut hash = Context::new(&SHA256);
+    // Into the page cache: a piece takes no longer than to copy it.
+    let take = |piece: &[u8]| {
+        hash.update(piece);
+        file.write_all(piece).map_err(not_stored)
+    };
+    listener::stream(&mut payload, head, MAX_BACKUP, take).await?;
+    if signed.is_some_and(|signed| signed != hex::encode(hash.finish().as_ref())) {
+        return Err(Error::bad_request(
+            "The uploaded backup does not match the signed SHA-256 hash. Nothing was restored.",
+        ));
+    }
+    Ok(file)
 }
 
 /// Copies the backup's throttle settings and the origins of its APIs. Returns the file and the number
