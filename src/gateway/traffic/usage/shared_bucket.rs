@@ -128,7 +128,10 @@ impl SharedBucket {
         let begun = self.takeover.filter(|(begun, _)| now.saturating_sub(*begun) < TAKEOVER_WINDOW);
         let (begun, drawn) = begun.unwrap_or((now, 0));
         self.takeover = Some((begun, drawn));
-        let left = last.level + last.age.as_secs_f64() * self.rate.per_second - drawn as f64;
+        // Nodes learn of a new member at different times, so one may have seen the former owner after
+        // the takeover began. Charging all draws without their refill would empty a small bucket.
+        let refilled = last.age.max(now.saturating_sub(begun));
+        let left = last.level + refilled.as_secs_f64() * self.rate.per_second - drawn as f64;
         self.level = self.level.min(left.max(0.0));
     }
 
@@ -193,6 +196,20 @@ mod tests {
         // After the window it is another takeover.
         assert_eq!(bucket.draw(&from(3, 100, 30.0, 0), 1.0, at(30_000)).0, 30);
         assert_eq!(bucket.draw(&from(1, 100, 31.0, 0), 1.0, at(30_000)).0, 0);
+    }
+
+    #[test]
+    fn a_node_that_changes_owners_late_does_not_empty_the_bucket() {
+        let limit = rate(100.0, 20);
+        let at = Duration::from_millis;
+        let elsewhere = Some(LastLevel { level: 18.0, age: at(10) });
+        let mut bucket = SharedBucket::new(limit, at(0));
+        bucket.draw(&Draw { elsewhere, ..draw(1, 0, 1, limit) }, 1.0, at(0));
+        // Node 1 uses half of the rate, while node 2 still draws from the former owner.
+        for step in 1..=25 {
+            assert_eq!(bucket.draw(&draw(1, 0, 1, limit), 1.0, at(20 * step)).0, 1);
+        }
+        assert_eq!(bucket.draw(&Draw { elsewhere, ..draw(2, 0, 5, limit) }, 1.0, at(500)).0, 5);
     }
 
     #[test]
