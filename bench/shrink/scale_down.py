@@ -96,7 +96,7 @@ def measure(directory: str, backend: str, seconds: int) -> dict[str, Figures]:
         timed = (added[0], seller.throttled, sockets.make(voters[0], {"$default": sockets.mock()}))
         for name, end in [("stopped", stop_together), ("killed", kill)]:
             print(f"{len(leaving)} learners are {name}", file=sys.stderr)
-            with Callers(seller, remaining) as callers:
+            with Callers(seller.calls, remaining) as callers:
                 callers.wait_for(RATE)
                 end(leaving)
                 statuses = [readme.call(node) for node in remaining * 10]

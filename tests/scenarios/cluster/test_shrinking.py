@@ -1,6 +1,8 @@
 """Members that stop or fail take no limit, report or feature with them."""
 
 import concurrent.futures
+import contextlib
+import functools
 import json
 import os
 import pathlib
@@ -8,7 +10,7 @@ import shutil
 import signal
 import subprocess
 import sys
-import types
+import time
 
 import pytest
 from botocore.exceptions import ClientError
@@ -20,7 +22,7 @@ from consoles import Visitor, words
 from integrations import mock
 from plans import ask, day, keyed_api, make_key, make_plan
 from releases import PREVIOUS, THIRD, needs_previous, needs_third
-from shrinking import Callers, Seller, learners, states, stop_together
+from shrinking import Callers, Seller, call_open, learners, states, stop_together, throttled_api
 
 BENCHMARK = pathlib.Path(__file__).parents[3] / "bench/shrink/run"
 
@@ -42,7 +44,7 @@ def test_stopped_learners_have_no_share_and_make_no_report_incomplete(tmp_path):
         first, seller = voters[0], Seller(voters[0])
         chat = sockets.make(first, {"$default": sockets.mock("{}")})
         assert [seller.call(node) for node in added] == [200] * 3
-        with Callers(seller, voters) as callers:
+        with Callers(seller.calls, voters) as callers:
             stop_together(added)
             callers.wait_for(60)
         assert set(callers.statuses) == {200}
@@ -82,7 +84,7 @@ def test_the_export_lacks_a_killed_member_only_if_that_holds_a_lease(tmp_path):
         idle.kill()
         eventually(lambda: states(voter)[idle.number] == "silent")
         assert seller.billed() == 1
-        with Callers(seller, [busy]) as callers:
+        with Callers(seller.calls, [busy]) as callers:
             callers.wait_for(10)
             busy.kill()
         eventually(lambda: states(voter)[busy.number] == "silent")
@@ -112,11 +114,8 @@ def test_learners_keep_their_rate_limits_while_the_only_voter_is_stopped(tmp_pat
         plan = make_plan(client, api, throttle={"rateLimit": 100, "burstLimit": 100})
         _, key = make_key(client, plan)
         stop_together([voter])
-        seller = types.SimpleNamespace(
-            call=lambda node: ask(node.url(api, "prod", "/pets"), key).status,
-            call_throttled=lambda node: ask(node.url(api, "prod", "/open")).status,
-        )
-        with Callers(seller, added) as callers:
+        call = lambda node: ask(node.url(api, "prod", "/pets"), key).status
+        with Callers([call], added) as callers:
             callers.wait_for(170)  # longer than a minority keeps its share
         assert set(callers.statuses) == {200}
 
@@ -189,6 +188,34 @@ def test_a_short_pause_of_a_node_costs_no_token_and_is_not_blamed_on_callers(tmp
         requests = f'turnpike_plan_requests_total{{plan="{plan}",outcome="%s"}}'
         counts = [int(first.figures()[requests % it]) for it in ("unavailable", "throttled")]
         assert sum(counts) == len(keys) and min(counts) > 0
+
+
+@pytest.mark.alone
+def test_members_that_join_without_dns_or_pause_make_no_throttle_reject_a_caller(tmp_path):
+    with nodes(tmp_path, 3) as voters, contextlib.ExitStack() as stack:
+        first = voters[0]
+        # The learners will own most of these buckets.
+        calls = [functools.partial(call_open, throttled_api(first)) for _ in range(6)]
+        added = [Node(tmp_path, 100 + at, join=first.address("cluster")) for at in range(5)]
+        with Callers(calls, voters[1:2]) as callers:
+            for node in added:
+                # Like a new pod's name, this one does not resolve. Its empty label causes no query.
+                node.start("--learner", "--advertise", f"new..invalid:{node.ports['cluster']}")
+                stack.callback(node.kill)
+            for node in added:
+                node.wait_ready()
+            callers.wait_for(60)
+            assert set(callers.statuses) == {200}, "while the learners join"
+            for node in added:
+                node.process.send_signal(signal.SIGSTOP)
+            time.sleep(0.5)  # the length of the fault, which exceeds a draw's timeout
+            for node in added:
+                node.process.send_signal(signal.SIGCONT)
+            callers.wait_for(20)
+            assert set(callers.statuses) == {200}, "while the learners pause"
+            stop_together(added)
+            callers.wait_for(20)
+        assert set(callers.statuses) == {200}, "while the learners stop"
 
 
 def blocking_above(node, limit):

@@ -209,18 +209,18 @@ class TestThreeVoters:
         assert release.settled(3, learners=2) == release.cluster
         service = release.service()
         seller = Seller(service)
-        with Callers(seller, [service]) as callers:
+        with Callers(seller.calls, [service]) as callers:
             scale(6)
             assert release.settled(3, learners=6) == release.cluster
             scale(2)
             eventually(lambda: len(release.pods()) == 5, within=180, pause=1)
             callers.wait_for(60)
-        for api in (seller.store.api, seller.throttled):
-            print(service.command("failures", api, "prod").stdout)
-        assert set(callers.statuses) == {200}, f"{callers.results}\n{release.logs()}"
+        apis = (seller.store.api, seller.throttled)
+        failures = [service.command("failures", api, "prod").stdout for api in apis]
+        assert set(callers.statuses) == {200}, f"{callers.results}\n{release.logs()}\n{failures}"
         stopped = [node for node, state in states(service).items() if state == "stopped"]
         assert len(stopped) == 4
-        shares = [admitted(call, [service], 8) for call in (seller.call, seller.call_throttled)]
+        shares = [admitted(call, [service], 8) for call in seller.calls]
         print(f"requests: {dict(callers.statuses)}; admitted of each limit: {shares}")
         # If the stopped learners kept their shares, five ninths would remain.
         assert all(0.8 < share < 1.1 for share in shares), shares

@@ -19,6 +19,19 @@ RATE, BURST = 20, 20
 STEADY = 0.8
 
 
+def throttled_api(node):
+    """The ID of an API whose stage limits each method."""
+    api, _ = keyed_api(node)
+    limits = replace("/*/*/throttling/rateLimit", str(RATE))
+    limits += replace("/*/*/throttling/burstLimit", str(BURST))
+    node.client().update_stage(restApiId=api, stageName="prod", patchOperations=limits)
+    return api
+
+
+def call_open(api, node):
+    return ask(node.url(api, "prod", "/open"), timeout=10).status
+
+
 class Seller:
     """A portal with a customer whose plan has a rate limit, and another API with a throttle."""
 
@@ -30,13 +43,8 @@ class Seller:
         self.store.admin("PUT", f"offers/{self.plan}")
         key, self.key = make_key(client, self.plan)
         self.store.admin("POST", "invitations", email="customer@example.com", key=key)
-        self.throttled, _ = keyed_api(node)
-        client.update_stage(
-            restApiId=self.throttled,
-            stageName="prod",
-            patchOperations=replace("/*/*/throttling/rateLimit", str(RATE))
-            + replace("/*/*/throttling/burstLimit", str(BURST)),
-        )
+        self.throttled = throttled_api(node)
+        self.calls = [self.call, self.call_throttled]
         self.served, self.lock = 0, threading.Lock()
 
     def call(self, node):
@@ -47,7 +55,7 @@ class Seller:
         return status
 
     def call_throttled(self, node):
-        return ask(node.url(self.throttled, "prod", "/open"), timeout=10).status
+        return call_open(self.throttled, node)
 
     def export(self):
         return self.store.node.command("portal", "usage", self.store.portal.id, "--output", "json")
@@ -59,13 +67,11 @@ class Seller:
 
 
 class Callers(Threads):
-    """Steady requests below the plan's limit and the stage's, each to the next of `nodes`."""
+    """Repeats each of `calls` steadily below its limit, each time with the next of `nodes`."""
 
-    def __init__(self, seller, nodes):
+    def __init__(self, calls, nodes):
         self.nodes, self.over = nodes, threading.Event()
-        self.results = {
-            call: collections.Counter() for call in (seller.call, seller.call_throttled)
-        }
+        self.results = {call: collections.Counter() for call in calls}
         self.threads = [threading.Thread(target=self.repeat, args=(it,)) for it in self.results]
 
     def repeat(self, call):

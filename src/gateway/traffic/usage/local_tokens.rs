@@ -13,6 +13,11 @@ use super::shared_bucket::TOKEN_LIFETIME;
 
 /// Time that drawn tokens should last, in seconds.
 const DRAW_AHEAD: f64 = 0.2;
+/// Delay before another attempt to reach a bucket's owner, which may be another node by then.
+pub(super) const RETRY_DELAY: Duration = Duration::from_millis(50);
+/// Maximum time that a request waits while the bucket's owner can't be reached. Twice as long as it
+/// takes to find the owner dead: another node has its buckets then.
+pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Why a request got no token of a rate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,7 +50,7 @@ pub(super) struct LocalTokens {
     pub(super) is_cut_off: AtomicBool,
     /// The end of the time after a late draw in which the requests that it has delayed may exceed
     /// the burst.
-    pub(super) delayed_until: AtomicU64,
+    delayed_until: AtomicU64,
     /// The part of the rate that this node's side of the cluster cannot use.
     withheld: RefillTime,
     is_drawing: AtomicBool,
@@ -85,6 +90,16 @@ impl LocalTokens {
         }
         let fewer = |tokens: u64| tokens.checked_sub(1);
         self.tokens.fetch_update(Ordering::AcqRel, Ordering::Acquire, fewer).is_ok()
+    }
+
+    /// Records that requests have queued for a draw that was late or has failed.
+    pub(super) fn mark_delayed(&self, now: u64) {
+        self.delayed_until.store(now + TOKEN_LIFETIME.as_nanos() as u64, Ordering::Release);
+    }
+
+    /// Whether requests that have queued for a draw may have emptied the bucket.
+    pub(super) fn is_delayed(&self, now: u64) -> bool {
+        now < self.delayed_until.load(Ordering::Acquire)
     }
 
     /// Why a request got no token while only a `share` of the rate was available. The cluster is at

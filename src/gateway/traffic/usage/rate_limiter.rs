@@ -11,13 +11,13 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep_until, timeout_at};
-use turnpike_cluster::{Cluster, Message};
+use turnpike_cluster::{Cluster, Message, SendError};
 
 use super::draw_messages::{DrawThrottle, DrawTokens, Drawn, Visit};
 use super::limits::Rate;
-use super::local_tokens::{Drawing, LocalTokens, Shortage};
+use super::local_tokens::{Drawing, LocalTokens, REQUEST_TIMEOUT, RETRY_DELAY, Shortage};
 use super::membership::Membership;
-use super::shared_bucket::{SharedBucket, TOKEN_LIFETIME};
+use super::shared_bucket::SharedBucket;
 use super::shared_throttle::Owners;
 use super::waiters::Waiter;
 
@@ -25,11 +25,6 @@ use super::waiters::Waiter;
 const PASSED_OVER: Duration = Duration::from_millis(500);
 /// Time after which a bucket's owner is late with its answer.
 const OWNER_TIMEOUT: Duration = Duration::from_millis(300);
-/// Delay before another attempt to reach a bucket's owner, which may be another node by then.
-const RETRY_DELAY: Duration = Duration::from_millis(50);
-/// Maximum time that a request waits while the bucket's owner can't be reached. Twice as long as it
-/// takes to find the owner dead: another node has its buckets then.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 /// Maximum number of requests that wait for the same tokens.
 const MAX_WAITING: usize = 10_000;
 /// The part of a key's limit that all nodes together may draw without a need. A key that stays far
@@ -119,8 +114,7 @@ impl RateLimiter {
         if local.take(arrived) || Box::pin(self.wait_for_token(local)).await {
             return Ok(());
         }
-        let is_delayed = arrived < local.delayed_until.load(Ordering::Acquire);
-        let share = if is_delayed || local.is_cut_off.load(Ordering::Acquire) {
+        let share = if local.is_delayed(arrived) || local.is_cut_off.load(Ordering::Acquire) {
             0.0
         } else {
             self.0.membership.load().share(local.prefers_serving.load(Ordering::Relaxed))
@@ -173,7 +167,7 @@ impl RateLimiter {
         let now = self.0.now();
         local.is_cut_off.store(drawn.is_none(), Ordering::Release);
         if Duration::from_nanos(now.saturating_sub(before)) >= OWNER_TIMEOUT + self.allowance() {
-            local.delayed_until.store(now + TOKEN_LIFETIME.as_nanos() as u64, Ordering::Release);
+            local.mark_delayed(now);
         }
         drawn?.add_to(local, before, now);
         Some(())
@@ -215,7 +209,8 @@ impl Inner {
         timeout: impl Fn(u64) -> Duration,
     ) -> Option<Drawn> {
         let members = self.membership.load().size();
-        for _ in 0..members {
+        let mut has_reconnected = false;
+        for _ in 0..=members {
             let owner = {
                 let passed_over = self.passed_over.lock();
                 self.membership.load().owner(bucket, |node| !passed_over.contains_key(&node))?
@@ -225,14 +220,25 @@ impl Inner {
             }
             match self.cluster.send(owner, ask.clone(), timeout(owner)).await {
                 Ok(drawn) => return Some(drawn),
-                Err(error) if error.is_gone() || error.is_too_early() => {
+                Err(error) if self.is_starting_or_gone(owner, &error) => {
                     self.passed_over.lock().insert(owner, Instant::now());
                 }
+                // A new connection shows whether the owner's process has ended.
+                Err(SendError::Broken(_)) if !has_reconnected => has_reconnected = true,
                 Err(_) => break,
             }
         }
         self.refresh_membership();
         None
+    }
+
+    /// Whether a failed draw shows that a member cannot own buckets. An established member that is
+    /// unreachable keeps its buckets, because it may be serving them on the other side of a partition.
+    fn is_starting_or_gone(&self, node: u64, error: &SendError) -> bool {
+        let is_unreachable = matches!(error, SendError::Unreachable { .. });
+        error.is_gone()
+            || error.is_too_early()
+            || is_unreachable && self.membership.load().is_newcomer(node)
     }
 
     fn draw(&self, node: u64, ask: &DrawTokens) -> Drawn {

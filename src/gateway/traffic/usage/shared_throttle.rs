@@ -4,17 +4,19 @@
 //! 1. The node's *reserve*, a small bucket that needs no message. Traffic far below the limit never
 //!    exhausts it. The next draw reports its use, and the owner deducts that from the shared bucket.
 //! 2. The [shared bucket](super::shared_bucket), which one node owns.
-//! 3. The node's *share*, an equal part of the limit, while the owner does not respond. Unlike a
-//!    usage plan, a throttle does not make requests wait for a new owner.
+//! 3. The node's *share*, an equal part of the limit, while the owner does not respond.
+//!
+//! Traffic is never spread evenly, so callers within the limit can exhaust a node's share. Their
+//! requests wait for the owner or its successor, but only in the first [`REQUEST_TIMEOUT`] of an outage.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
 use super::draw_messages::{DrawThrottle, DrawTokens, Drawn};
 use super::limits::Rate;
-use super::local_tokens::{Drawing, LocalTokens, Shortage};
+use super::local_tokens::{Drawing, LocalTokens, REQUEST_TIMEOUT, RETRY_DELAY, Shortage};
 use super::refill_time::RefillTime;
 use super::waiters::Waiter;
 
@@ -23,7 +25,7 @@ use super::waiters::Waiter;
 const RESERVE: f64 = 0.05;
 /// Time for which a node uses its share before it tries to reach the owner again.
 const FALLBACK_PERIOD: Duration = Duration::from_millis(500);
-/// Maximum number of draws that one request waits for. After that, it uses the node's share.
+/// Maximum number of responses that one request waits for. After that, it uses the node's share.
 const MAX_DRAWS: usize = 8;
 /// Maximum number of requests that wait for one throttle. Further requests use the node's share.
 const MAX_WAITING: usize = 10_000;
@@ -43,6 +45,10 @@ pub(crate) struct SharedThrottle {
     unreported: AtomicU64,
     drawn: LocalTokens,
     share: RefillTime,
+    /// The time of the first failed draw since the owner last responded.
+    outage_began: AtomicU64,
+    /// The end of the latest failed draw.
+    last_failure: AtomicU64,
 }
 
 impl SharedThrottle {
@@ -58,6 +64,8 @@ impl SharedThrottle {
             unreported: AtomicU64::new(0),
             drawn,
             share: RefillTime::default(),
+            outage_began: AtomicU64::new(0),
+            last_failure: AtomicU64::new(0),
         }
     }
 
@@ -75,8 +83,19 @@ impl SharedThrottle {
 
     /// Why [`Self::take`] has failed, if this node's side of the cluster has this `share`.
     pub(super) fn shortage(&self, share: f64, nodes: u64) -> Shortage {
-        let is_cut_off = self.drawn.is_cut_off.load(Ordering::Acquire);
-        self.drawn.shortage(if is_cut_off { 1.0 / nodes as f64 } else { share }, self.now())
+        let now = self.now();
+        let available = if self.is_cut_off() {
+            1.0 / nodes as f64
+        } else if self.drawn.is_delayed(now) {
+            0.0
+        } else {
+            share
+        };
+        self.drawn.shortage(available, now)
+    }
+
+    fn is_cut_off(&self) -> bool {
+        self.drawn.is_cut_off.load(Ordering::Acquire)
     }
 
     fn take_reserve(&self, nodes: u64, now: u64) -> bool {
@@ -97,9 +116,19 @@ impl SharedThrottle {
         if self.drawn.take(now) {
             return Some(true);
         }
-        let is_too_early = now < self.drawn.empty_until.load(Ordering::Acquire);
-        is_too_early
-            .then(|| self.drawn.is_cut_off.load(Ordering::Acquire) && self.take_share(nodes))
+        if self.is_cut_off() {
+            let is_retry_due = self.since(&self.last_failure) >= FALLBACK_PERIOD;
+            return if is_retry_due { None } else { self.take_during_outage(nodes) };
+        }
+        (now < self.drawn.empty_until.load(Ordering::Acquire)).then_some(false)
+    }
+
+    /// Returns whether the request may pass, or `None` if it should wait for the end of the outage.
+    fn take_during_outage(&self, nodes: u64) -> Option<bool> {
+        if self.take_share(nodes) {
+            return Some(true);
+        }
+        (self.since(&self.outage_began) >= REQUEST_TIMEOUT).then_some(false)
     }
 
     fn take_share(&self, nodes: u64) -> bool {
@@ -111,41 +140,70 @@ impl SharedThrottle {
         let Some(_waiter) = Waiter::join(&self.drawn.waiting, MAX_WAITING) else {
             return self.take_share(nodes);
         };
-        for _ in 0..MAX_DRAWS {
+        // An old failure says nothing about the owner now.
+        if self.is_cut_off() && self.since(&self.last_failure) >= REQUEST_TIMEOUT {
+            self.drawn.is_cut_off.store(false, Ordering::Release);
+        }
+        let arrived = Instant::now();
+        let mut responses = 0;
+        while responses < MAX_DRAWS && arrived.elapsed() < REQUEST_TIMEOUT {
             let ended = self.drawn.drawing_ended.notified();
             if let Some(_drawing) = Drawing::begin(&self.drawn) {
                 self.draw(owners, nodes).await;
-            } else if self.drawn.is_cut_off.load(Ordering::Acquire) {
-                // Only one request waits to find out whether the owner is back.
-                break;
+            } else if self.is_cut_off()
+                && let Some(is_allowed) = self.take_during_outage(nodes)
+            {
+                return is_allowed;
             } else {
                 ended.await;
             }
             if let Some(is_allowed) = self.take_without_drawing(nodes, self.now()) {
                 return is_allowed;
             }
+            responses += usize::from(!self.is_cut_off());
         }
         self.take_share(nodes)
     }
 
     async fn draw(&self, owners: &impl Owners, nodes: u64) {
+        let was_cut_off = self.is_cut_off();
+        if was_cut_off && self.since(&self.last_failure) < RETRY_DELAY {
+            sleep(RETRY_DELAY).await;
+        }
         let before = self.now();
+        let drawn = owners.draw_throttle(self.next_message(nodes, before)).await;
+        let now = self.now();
+        match &drawn {
+            Some(drawn) => drawn.add_to(&self.drawn, before, now),
+            None => {
+                if !was_cut_off {
+                    self.outage_began.store(before, Ordering::Release);
+                }
+                self.drawn.mark_delayed(now);
+                self.last_failure.store(now, Ordering::Release);
+            }
+        }
+        self.drawn.is_cut_off.store(drawn.is_none(), Ordering::Release);
+    }
+
+    fn next_message(&self, nodes: u64, now: u64) -> DrawThrottle {
+        let mut tokens = DrawTokens::next(&self.drawn, now);
+        if self.is_cut_off() {
+            // A slow owner still serves a draw that has timed out, so its tokens would be lost.
+            tokens.wanted = 0;
+            return DrawThrottle { tokens, waiting: 0, unreported: 0 };
+        }
         let waiting = self.drawn.waiting.load(Ordering::Relaxed) as u64;
-        let mut tokens = DrawTokens::next(&self.drawn, before);
         // Tokens that are drawn ahead are missing on other nodes. Half of the burst stays with
         // the owner, so that one node cannot make the others reject traffic below the limit.
         let ahead = self.drawn.rate.burst.unsigned_abs() / (2 * nodes);
         tokens.wanted = tokens.wanted.clamp(waiting, waiting.saturating_add(ahead));
-        let unreported = self.unreported.swap(0, Ordering::Relaxed);
-        let drawn = owners.draw_throttle(DrawThrottle { tokens, waiting, unreported }).await;
-        self.drawn.is_cut_off.store(drawn.is_none(), Ordering::Release);
-        match drawn {
-            Some(drawn) => drawn.add_to(&self.drawn, before, self.now()),
-            None => {
-                let retry = self.now().saturating_add(FALLBACK_PERIOD.as_nanos() as u64);
-                self.drawn.empty_until.store(retry, Ordering::Release);
-            }
-        }
+        DrawThrottle { tokens, waiting, unreported: self.unreported.swap(0, Ordering::Relaxed) }
+    }
+
+    /// The time that has passed since a moment; zero if the moment is in the future.
+    fn since(&self, moment: &AtomicU64) -> Duration {
+        Duration::from_nanos(self.now().saturating_sub(moment.load(Ordering::Acquire)))
     }
 
     /// Nanoseconds since the throttle was created.

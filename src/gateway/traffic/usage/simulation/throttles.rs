@@ -10,10 +10,11 @@ use std::time::Duration;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use tokio::task::{LocalSet, spawn_local};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::usage::draw_messages::{DrawThrottle, Drawn, Visit};
 use crate::usage::limits::Rate;
+use crate::usage::local_tokens::REQUEST_TIMEOUT;
 use crate::usage::refill_time::RefillTime;
 use crate::usage::shared_bucket::SharedBucket;
 use crate::usage::shared_throttle::{Owners, SharedThrottle};
@@ -24,6 +25,8 @@ const DURATION: Duration = Duration::from_secs(30);
 const PHASE: Duration = Duration::from_secs(3);
 /// Time after which a draw from an unreachable owner fails.
 const TIMEOUT: Duration = Duration::from_millis(300);
+/// Interval between the starts of an owner's short outages.
+const OUTAGE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The distribution of requests over the nodes.
 #[derive(Clone, Copy, Debug)]
@@ -35,6 +38,18 @@ enum Load {
     Skewed,
 }
 
+/// The behavior of the bucket's owner.
+#[derive(Clone, Copy, Debug)]
+enum Owner {
+    Healthy,
+    /// Every draw times out.
+    Unreachable,
+    /// Draws fail at once for this time in each [`OUTAGE_INTERVAL`], as if a DNS lookup failed.
+    Failing(Duration),
+    /// The owner pauses for this time in each [`OUTAGE_INTERVAL`], and then serves all draws.
+    Pausing(Duration),
+}
+
 #[derive(Clone, Copy, Debug)]
 struct Case {
     nodes: u64,
@@ -42,7 +57,7 @@ struct Case {
     /// Offered requests, as a multiple of the rate.
     traffic: f64,
     load: Load,
-    is_owner_reachable: bool,
+    owner: Owner,
 }
 
 struct World {
@@ -61,20 +76,30 @@ impl Owners for Link {
     async fn draw_throttle(&self, ask: DrawThrottle) -> Option<Drawn> {
         let Self(world, node) = self;
         world.draws.set(world.draws.get() + 1);
-        if !world.case.is_owner_reachable {
-            sleep(TIMEOUT).await;
-            return None;
-        }
-        let delay = || Duration::from_millis(world.random.borrow_mut().random_range(0..=2));
-        sleep(delay()).await;
-        let visit = Visit { node: *node, process: 1, share: 1.0, now: world.started.elapsed() };
-        let drawn = ask.serve(&mut world.bucket.borrow_mut(), visit);
-        sleep(delay()).await;
-        Some(drawn)
+        let since_outage = world.started.elapsed().as_millis() % OUTAGE_INTERVAL.as_millis();
+        let since_outage = Duration::from_millis(since_outage as u64);
+        let pause = match world.case.owner {
+            Owner::Unreachable => DURATION * 2,
+            Owner::Failing(outage) if since_outage < outage => return None,
+            Owner::Pausing(outage) => outage.saturating_sub(since_outage),
+            Owner::Failing(_) | Owner::Healthy => Duration::ZERO,
+        };
+        let serving = spawn_local(Rc::clone(world).serve(*node, ask, pause));
+        timeout(TIMEOUT, serving).await.ok()?.ok()
     }
 }
 
 impl World {
+    /// Serves a draw after a pause, even if the node has stopped waiting for it.
+    async fn serve(self: Rc<Self>, node: u64, ask: DrawThrottle, pause: Duration) -> Drawn {
+        let delay = || Duration::from_millis(self.random.borrow_mut().random_range(0..=2));
+        sleep(pause + delay()).await;
+        let visit = Visit { node, process: 1, share: 1.0, now: self.started.elapsed() };
+        let drawn = ask.serve(&mut self.bucket.borrow_mut(), visit);
+        sleep(delay()).await;
+        drawn
+    }
+
     /// The node that gets the next request.
     fn node(&self) -> u64 {
         let Case { nodes, load, .. } = self.case;
@@ -120,16 +145,17 @@ async fn offer_load(case: Case) -> (f64, u64) {
         let link = Link(Rc::clone(&world), world.node());
         let throttle = Rc::clone(&throttles[link.1 as usize]);
         spawn_local(async move {
-            let is_allowed = throttle.take(&link, case.nodes).await;
+            let taken = timeout(REQUEST_TIMEOUT + TIMEOUT * 2, throttle.take(&link, case.nodes));
+            let is_allowed = taken.await.expect("the wait is limited");
             link.0.passed.set(link.0.passed.get() + u64::from(is_allowed));
         });
     }
-    sleep(TIMEOUT * 2).await;
+    sleep(REQUEST_TIMEOUT * 2).await;
     (world.passed.get() as f64 / f64::from(expected), world.draws.get())
 }
 
 fn case(nodes: u64, (per_second, burst): (f64, i64), traffic: f64, load: Load) -> Case {
-    Case { nodes, rate: Rate { per_second, burst }, traffic, load, is_owner_reachable: true }
+    Case { nodes, rate: Rate { per_second, burst }, traffic, load, owner: Owner::Healthy }
 }
 
 #[test]
@@ -159,10 +185,26 @@ fn a_limit_far_above_the_traffic_causes_no_messages() {
 }
 
 #[test]
+fn a_short_outage_of_the_owner_rejects_no_caller_within_the_limit() {
+    let outages = [100, 400, 900].map(Duration::from_millis);
+    for owner in [outages.map(Owner::Failing), outages.map(Owner::Pausing)].concat() {
+        for nodes in [3, 9] {
+            for load in [Load::Even, Load::Jumping, Load::Skewed] {
+                let case = Case { owner, ..case(nodes, (20.0, 20), 0.7, load) };
+                assert_eq!(run(case).0, 1.0, "{case:?}");
+                // Each of the three outages can add the burst of the nodes' shares.
+                let (passed, _) = run(Case { traffic: 3.0, ..case });
+                assert!((0.95..1.25).contains(&passed), "{passed} {case:?}");
+            }
+        }
+    }
+}
+
+#[test]
 fn nodes_that_cannot_reach_the_owner_use_their_shares() {
     for nodes in [3, 5] {
         let case = case(nodes, (100.0, 100), 3.0, Load::Even);
-        let (passed, draws) = run(Case { is_owner_reachable: false, ..case });
+        let (passed, draws) = run(Case { owner: Owner::Unreachable, ..case });
         // The reserves come in addition to the shares.
         assert!((0.95..1.06).contains(&passed), "{passed}");
         assert!(draws <= nodes * 2 * DURATION.as_secs(), "{draws}");
