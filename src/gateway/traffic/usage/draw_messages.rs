@@ -47,6 +47,14 @@ pub(crate) struct Drawn {
     level: f64,
 }
 
+/// Why a draw got no response.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum DrawFailure {
+    Unreachable,
+    /// The owner's release does not know the message.
+    Unsupported,
+}
+
 impl Message for DrawTokens {
     const NAME: &'static str = "usage/draw";
     type Reply = Drawn;
@@ -70,6 +78,18 @@ pub(super) struct Visit {
 }
 
 impl DrawTokens {
+    /// A request for no tokens, which shows whether a member serves draws.
+    pub(super) fn probe() -> Self {
+        Self {
+            bucket: String::new(),
+            held: 0,
+            wanted: 0,
+            rate: Rate { per_second: 0.0, burst: 0 },
+            prefers_serving: false,
+            last_level: None,
+        }
+    }
+
     /// The next request for these tokens.
     pub(super) fn next(local: &LocalTokens, now: u64) -> Self {
         let lasted = now.saturating_sub(local.drawn.load(Ordering::Relaxed));

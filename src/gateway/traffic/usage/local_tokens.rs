@@ -13,6 +13,8 @@ use super::shared_bucket::TOKEN_LIFETIME;
 
 /// Time that drawn tokens should last, in seconds.
 const DRAW_AHEAD: f64 = 0.2;
+/// Time after which a bucket's owner is late with its answer.
+pub(super) const OWNER_TIMEOUT: Duration = Duration::from_millis(300);
 /// Delay before another attempt to reach a bucket's owner, which may be another node by then.
 pub(super) const RETRY_DELAY: Duration = Duration::from_millis(50);
 /// Maximum time that a request waits while the bucket's owner can't be reached. Twice as long as it
@@ -30,7 +32,7 @@ pub enum Shortage {
 
 /// One key's tokens on this node, for one of its rates. Times are in nanoseconds since the rate
 /// limiter's start.
-pub(super) struct LocalTokens {
+pub(crate) struct LocalTokens {
     /// The name of the shared bucket, the same on all nodes.
     pub(super) bucket: String,
     pub(super) rate: Rate,
@@ -46,6 +48,8 @@ pub(super) struct LocalTokens {
     wanted: AtomicU64,
     /// The owner's process that tokens were drawn from last, the level that was left, and when.
     pub(super) last_level: Mutex<Option<(u64, f64, Instant)>>,
+    /// The member that tokens were drawn from last.
+    pub(super) last_owner: AtomicU64,
     /// Whether the last draw failed.
     pub(super) is_cut_off: AtomicBool,
     /// The end of the time after a late draw in which the requests that it has delayed may exceed
@@ -71,6 +75,7 @@ impl LocalTokens {
             empty_until: AtomicU64::new(0),
             wanted: AtomicU64::new(1),
             last_level: Mutex::default(),
+            last_owner: AtomicU64::new(0),
             is_cut_off: AtomicBool::new(false),
             delayed_until: AtomicU64::new(0),
             withheld: RefillTime::default(),
@@ -92,9 +97,20 @@ impl LocalTokens {
         self.tokens.fetch_update(Ordering::AcqRel, Ordering::Acquire, fewer).is_ok()
     }
 
-    /// Records that requests have queued for a draw that was late or has failed.
-    pub(super) fn mark_delayed(&self, now: u64) {
-        self.delayed_until.store(now + TOKEN_LIFETIME.as_nanos() as u64, Ordering::Release);
+    /// The member that has served the last draw, unless the bucket has been idle since.
+    pub(super) fn recent_owner(&self) -> Option<u64> {
+        let (_, _, seen) = (*self.last_level.lock())?;
+        (seen.elapsed() < TOKEN_LIFETIME).then(|| self.last_owner.load(Ordering::Relaxed))
+    }
+
+    /// Records that requests have waited for the owner from `began` until `now`. The `allowance` is
+    /// the usual delay of a slow link.
+    pub(super) fn record_wait(&self, began: u64, now: u64, allowance: Duration) {
+        let wait = Duration::from_nanos(now.saturating_sub(began)).saturating_sub(allowance);
+        let exceeds_burst = wait.as_secs_f64() * self.rate.per_second >= self.rate.burst as f64;
+        if wait >= OWNER_TIMEOUT || wait >= RETRY_DELAY && exceeds_burst {
+            self.delayed_until.store(now + TOKEN_LIFETIME.as_nanos() as u64, Ordering::Release);
+        }
     }
 
     /// Whether requests that have queued for a draw may have emptied the bucket.
@@ -175,6 +191,23 @@ mod tests {
             let local = LocalTokens::new(String::new(), Rate { per_second, burst });
             let blamed = (0..100).filter(|_| local.shortage(share, 0) == Shortage::Cluster);
             assert_eq!(blamed.count(), expected, "{share} of {per_second}");
+        }
+    }
+
+    #[test]
+    fn a_wait_is_a_delay_if_callers_within_the_limit_can_exceed_the_burst_meanwhile() {
+        // The burst at 100 requests per second, and the wait and the allowance in milliseconds.
+        for (burst, wait, allowance, expected) in [
+            (20, 250, 0, true),
+            (20, 150, 0, false),
+            (20, 250, 200, false),
+            (500, 300, 0, true),
+            (1, 20, 0, false),
+        ] {
+            let local = LocalTokens::new(String::new(), Rate { per_second: 100.0, burst });
+            let now = wait * 1_000_000;
+            local.record_wait(0, now, Duration::from_millis(allowance));
+            assert_eq!(local.is_delayed(now), expected, "{burst} {wait} {allowance}");
         }
     }
 

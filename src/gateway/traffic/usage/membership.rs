@@ -1,7 +1,6 @@
 //! The members of the cluster as rate limits see them: which node owns a key's bucket, and which
 //! share of a rate the nodes on this side of a partition have.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -12,17 +11,12 @@ use turnpike_cluster::MemberState;
 const UNREACHABLE_SHARE: Duration = Duration::from_millis(11_500);
 /// Time for which a node that can't reach a majority goes on using its share of a rate.
 const MINORITY_USE: Duration = Duration::from_secs(7);
-/// Time for which a member that has joined or returned counts as new. Nodes need about a second to
-/// find a member whose host name does not resolve yet.
-const NEWCOMER_PERIOD: Duration = Duration::from_secs(3);
 
 /// The cluster as one node sees it.
 #[derive(Clone, Debug)]
 pub(super) struct Membership {
     /// Members that are serving, this node among them.
     live: Vec<u64>,
-    /// The time at which each new member became live.
-    newcomers: BTreeMap<u64, Instant>,
     /// Number of members that have a share: the live ones, and those that may be serving elsewhere.
     size: usize,
     /// Since when this node has been without a majority of the voters.
@@ -32,7 +26,7 @@ pub(super) struct Membership {
 impl Membership {
     /// The view of a node without peers.
     pub(super) fn alone(node: u64) -> Self {
-        Self { live: vec![node], newcomers: BTreeMap::new(), size: 1, cut_off_since: None }
+        Self { live: vec![node], size: 1, cut_off_since: None }
     }
 
     /// The view that follows this one, from the members' current states.
@@ -46,15 +40,8 @@ impl Membership {
             }
         };
         let live = members.iter().filter(|(_, state)| *state == MemberState::Serving);
-        let live: Vec<u64> = live.map(|(node, _)| *node).collect();
-        let mut newcomers = self.newcomers.clone();
-        newcomers.retain(|_, since| since.elapsed() < NEWCOMER_PERIOD);
-        for node in live.iter().filter(|node| !self.live.contains(node)) {
-            newcomers.insert(*node, Instant::now());
-        }
         Self {
-            live,
-            newcomers,
+            live: live.map(|(node, _)| *node).collect(),
             size: members.iter().filter(|(_, state)| has_share(*state)).count(),
             cut_off_since: (!has_majority).then(|| self.cut_off_since.unwrap_or_else(Instant::now)),
         }
@@ -65,9 +52,9 @@ impl Membership {
         self.size
     }
 
-    /// Whether a member has become live in this view within the last [`NEWCOMER_PERIOD`].
-    pub(super) fn is_newcomer(&self, node: u64) -> bool {
-        self.newcomers.contains_key(&node)
+    /// The members that are serving.
+    pub(super) fn live(&self) -> &[u64] {
+        &self.live
     }
 
     /// The live node that owns a bucket, by rendezvous hashing: nodes that see the same members
@@ -144,23 +131,6 @@ mod tests {
             let members = members(states, Duration::from_secs(seconds));
             let view = Membership::alone(1).updated(&members, has_majority);
             assert_eq!((view.size(), view.share(false)), (size, share), "{states} {seconds}");
-        }
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn a_member_is_new_only_for_a_while_after_each_start() {
-        let mut view = Membership::alone(1);
-        for (seconds, states, expected) in [
-            (0, "++", &[2][..]),
-            (2, "+++", &[2, 3]),
-            (2, "+s+", &[3]),
-            (2, "+++", &[2]),
-            (3, "+++", &[]),
-        ] {
-            tokio::time::advance(Duration::from_secs(seconds)).await;
-            view = view.updated(&members(states, Duration::ZERO), true);
-            let new: Vec<u64> = (1..=3).filter(|node| view.is_newcomer(*node)).collect();
-            assert_eq!(new, expected, "{states}");
         }
     }
 

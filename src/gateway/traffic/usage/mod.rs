@@ -25,6 +25,7 @@ mod actor;
 mod allowance;
 mod balance;
 mod calendar;
+mod candidates;
 mod clocks;
 mod cluster_store;
 mod day;

@@ -3,7 +3,7 @@
 //! Each rate of a key has a [shared token bucket](super::shared_bucket), which one node owns. The
 //! others draw a few tokens ahead from it, so that most requests find a token on their own node.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -13,18 +13,18 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, sleep_until, timeout_at};
 use turnpike_cluster::{Cluster, Message, SendError};
 
-use super::draw_messages::{DrawThrottle, DrawTokens, Drawn, Visit};
+use super::candidates::{Candidates, OwnerChoice, PASSED_OVER};
+use super::draw_messages::{DrawFailure, DrawThrottle, DrawTokens, Drawn, Visit};
 use super::limits::Rate;
-use super::local_tokens::{Drawing, LocalTokens, REQUEST_TIMEOUT, RETRY_DELAY, Shortage};
+use super::local_tokens::{
+    Drawing, LocalTokens, OWNER_TIMEOUT, REQUEST_TIMEOUT, RETRY_DELAY, Shortage,
+};
 use super::membership::Membership;
 use super::shared_bucket::SharedBucket;
 use super::shared_throttle::Owners;
 use super::waiters::Waiter;
+use turnpike_observe::tasks;
 
-/// Time for which a member that refuses connections, or is still starting, owns no buckets.
-const PASSED_OVER: Duration = Duration::from_millis(500);
-/// Time after which a bucket's owner is late with its answer.
-const OWNER_TIMEOUT: Duration = Duration::from_millis(300);
 /// Maximum number of requests that wait for the same tokens.
 const MAX_WAITING: usize = 10_000;
 /// The part of a key's limit that all nodes together may draw without a need. A key that stays far
@@ -44,8 +44,7 @@ struct Inner {
     process: u64,
     buckets: Mutex<HashMap<String, SharedBucket>>,
     membership: ArcSwap<Membership>,
-    /// When members were last found unable to own buckets, although they count as serving.
-    passed_over: Mutex<BTreeMap<u64, Instant>>,
+    candidates: Mutex<Candidates>,
 }
 
 impl RateLimiter {
@@ -70,7 +69,7 @@ impl RateLimiter {
             process: rand::random(),
             buckets: Mutex::default(),
             membership: ArcSwap::from_pointee(membership),
-            passed_over: Mutex::default(),
+            candidates: Mutex::default(),
         }));
         let owner = Arc::downgrade(&limiter.0);
         cluster.receive(move |node, ask: M| {
@@ -163,20 +162,26 @@ impl RateLimiter {
             let left = deadline.saturating_duration_since(Instant::now());
             (REQUEST_TIMEOUT / 2).saturating_sub(silence).min(left).max(OWNER_TIMEOUT)
         };
-        let drawn = self.0.ask(&local.bucket, &ask, Inner::draw, timeout).await;
+        let drawn = self.0.ask(local, &ask, Inner::draw, timeout).await.ok();
         let now = self.0.now();
         local.is_cut_off.store(drawn.is_none(), Ordering::Release);
-        if Duration::from_nanos(now.saturating_sub(before)) >= OWNER_TIMEOUT + self.allowance() {
-            local.mark_delayed(now);
-        }
+        local.record_wait(before, now, self.allowance());
         drawn?.add_to(local, before, now);
         Some(())
     }
 }
 
 impl Owners for RateLimiter {
-    async fn draw_throttle(&self, ask: DrawThrottle) -> Option<Drawn> {
-        self.0.ask(&ask.tokens.bucket, &ask, Inner::draw_throttle, |_| OWNER_TIMEOUT).await
+    async fn draw_throttle(
+        &self,
+        local: &LocalTokens,
+        ask: DrawThrottle,
+    ) -> Result<Drawn, DrawFailure> {
+        self.0.ask(local, &ask, Inner::draw_throttle, |_| OWNER_TIMEOUT).await
+    }
+
+    fn usual_delay(&self) -> Duration {
+        self.allowance()
     }
 }
 
@@ -187,14 +192,15 @@ impl Inner {
     }
 
     fn refresh_membership(&self) {
-        self.passed_over.lock().retain(|_, since| since.elapsed() < PASSED_OVER);
         let roster = self.cluster.roster();
+        let mut candidates = self.candidates.lock();
+        let before = self.membership.load_full();
         // A node that is joining or leaving is not in the roster, and keeps its last view.
         if roster.get(self.cluster.id()).is_some() {
             let members: Vec<_> = roster.members().iter().map(|it| (it.id, it.state)).collect();
-            let updated = self.membership.load().updated(&members, roster.is_main_side());
-            self.membership.store(Arc::new(updated));
+            self.membership.store(Arc::new(before.updated(&members, roster.is_main_side())));
         }
+        candidates.update(&before, &self.membership.load());
     }
 
     /// Sends a request to a bucket's owner, or serves it if this node is the owner.
@@ -202,43 +208,54 @@ impl Inner {
     /// If the owner's process has ended or is still starting, the next node in the bucket's order takes
     /// its place at once. All nodes find the same one. A silent owner is replaced when the roster says so.
     async fn ask<M: Message<Reply = Drawn> + Clone + Sync>(
-        &self,
-        bucket: &str,
+        self: &Arc<Self>,
+        local: &LocalTokens,
         ask: &M,
         serve: fn(&Self, u64, &M) -> Drawn,
         timeout: impl Fn(u64) -> Duration,
-    ) -> Option<Drawn> {
+    ) -> Result<Drawn, DrawFailure> {
         let members = self.membership.load().size();
         let mut has_reconnected = false;
         for _ in 0..=members {
-            let owner = {
-                let passed_over = self.passed_over.lock();
-                self.membership.load().owner(bucket, |node| !passed_over.contains_key(&node))?
+            let owner = self.choose_owner(local).ok_or(DrawFailure::Unreachable)?;
+            let response = if owner == self.cluster.id() {
+                Ok(serve(self, owner, ask))
+            } else {
+                self.cluster.send(owner, ask.clone(), timeout(owner)).await
             };
-            if owner == self.cluster.id() {
-                return Some(serve(self, owner, ask));
-            }
-            match self.cluster.send(owner, ask.clone(), timeout(owner)).await {
-                Ok(drawn) => return Some(drawn),
-                Err(error) if self.is_starting_or_gone(owner, &error) => {
-                    self.passed_over.lock().insert(owner, Instant::now());
+            match response {
+                Ok(drawn) => {
+                    local.last_owner.store(owner, Ordering::Relaxed);
+                    self.candidates.lock().responded(owner);
+                    return Ok(drawn);
                 }
+                Err(error) if error.is_gone() || error.is_too_early() => {
+                    self.candidates.lock().pass_over(owner);
+                }
+                Err(error) if error.is_unknown_message() => return Err(DrawFailure::Unsupported),
                 // A new connection shows whether the owner's process has ended.
                 Err(SendError::Broken(_)) if !has_reconnected => has_reconnected = true,
                 Err(_) => break,
             }
         }
         self.refresh_membership();
-        None
+        Err(DrawFailure::Unreachable)
     }
 
-    /// Whether a failed draw shows that a member cannot own buckets. An established member that is
-    /// unreachable keeps its buckets, because it may be serving them on the other side of a partition.
-    fn is_starting_or_gone(&self, node: u64, error: &SendError) -> bool {
-        let is_unreachable = matches!(error, SendError::Unreachable { .. });
-        error.is_gone()
-            || error.is_too_early()
-            || is_unreachable && self.membership.load().is_newcomer(node)
+    /// The member to draw from. Starts the probe of a new member that should own the bucket.
+    fn choose_owner(self: &Arc<Self>, local: &LocalTokens) -> Option<u64> {
+        let recent_owner = local.recent_owner();
+        let OwnerChoice { owner, probe } =
+            self.candidates.lock().choose(&self.membership.load(), &local.bucket, recent_owner)?;
+        if let Some(node) = probe {
+            let inner = Arc::clone(self);
+            tasks::spawn(async move {
+                if inner.cluster.send(node, DrawTokens::probe(), PASSED_OVER).await.is_ok() {
+                    inner.candidates.lock().responded(node);
+                }
+            });
+        }
+        Some(owner)
     }
 
     fn draw(&self, node: u64, ask: &DrawTokens) -> Drawn {

@@ -2,9 +2,9 @@
 //! tokens from. Pure arithmetic; times are since some start.
 //!
 //! Tokens that a node has drawn and may not have spent count against the burst, so that the tokens
-//! in the bucket and on all nodes are never more than the burst. Whatever nodes do, no more
-//! requests pass in any time than rate and burst allow. When the owner dies, the nodes that drew
-//! last know what was left in its bucket, and tell the next owner.
+//! in the bucket and on all nodes are never more than the burst. While nodes agree on the owner, no
+//! more requests pass in any time than rate and burst allow. When the owner changes, the nodes that
+//! drew last know what was left in its bucket, and tell the next owner.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -9,12 +9,12 @@
 //! Traffic is never spread evenly, so callers within the limit can exhaust a node's share. Their
 //! requests wait for the owner or its successor, but only in the first [`REQUEST_TIMEOUT`] of an outage.
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use super::draw_messages::{DrawThrottle, DrawTokens, Drawn};
+use super::draw_messages::{DrawFailure, DrawThrottle, DrawTokens, Drawn};
 use super::limits::Rate;
 use super::local_tokens::{Drawing, LocalTokens, REQUEST_TIMEOUT, RETRY_DELAY, Shortage};
 use super::refill_time::RefillTime;
@@ -23,7 +23,7 @@ use super::waiters::Waiter;
 /// The part of a limit that the reserves of all nodes have together. The cluster exceeds a limit
 /// by less than this part, because the only uncounted requests are those on nodes that never draw.
 const RESERVE: f64 = 0.05;
-/// Time for which a node uses its share before it tries to reach the owner again.
+/// Interval between attempts to reach the owner while no request waits for it.
 const FALLBACK_PERIOD: Duration = Duration::from_millis(500);
 /// Maximum number of responses that one request waits for. After that, it uses the node's share.
 const MAX_DRAWS: usize = 8;
@@ -32,9 +32,15 @@ const MAX_WAITING: usize = 10_000;
 
 /// The nodes that own shared buckets. The simulation has its own implementation.
 pub(crate) trait Owners {
-    /// Draws from the bucket's owner. Returns `None` if the owner does not respond, or if its
-    /// release does not count throttles.
-    async fn draw_throttle(&self, ask: DrawThrottle) -> Option<Drawn>;
+    /// Draws from the bucket's owner.
+    async fn draw_throttle(
+        &self,
+        local: &LocalTokens,
+        ask: DrawThrottle,
+    ) -> Result<Drawn, DrawFailure>;
+
+    /// The time that slow links add to a draw.
+    fn usual_delay(&self) -> Duration;
 }
 
 /// The tokens of one throttle on this node.
@@ -49,6 +55,8 @@ pub(crate) struct SharedThrottle {
     outage_began: AtomicU64,
     /// The end of the latest failed draw.
     last_failure: AtomicU64,
+    /// Whether the latest failure is one that waiting cannot end.
+    is_unsupported: AtomicBool,
 }
 
 impl SharedThrottle {
@@ -66,6 +74,7 @@ impl SharedThrottle {
             share: RefillTime::default(),
             outage_began: AtomicU64::new(0),
             last_failure: AtomicU64::new(0),
+            is_unsupported: AtomicBool::new(false),
         }
     }
 
@@ -128,7 +137,12 @@ impl SharedThrottle {
         if self.take_share(nodes) {
             return Some(true);
         }
-        (self.since(&self.outage_began) >= REQUEST_TIMEOUT).then_some(false)
+        // The owner will have at most one burst of tokens, so further requests would wait in vain.
+        let waiting = self.drawn.waiting.load(Ordering::Relaxed) as u64;
+        let should_wait = waiting <= self.drawn.rate.burst.unsigned_abs()
+            && self.since(&self.outage_began) < REQUEST_TIMEOUT
+            && !self.is_unsupported.load(Ordering::Relaxed);
+        (!should_wait).then_some(false)
     }
 
     fn take_share(&self, nodes: u64) -> bool {
@@ -140,13 +154,9 @@ impl SharedThrottle {
         let Some(_waiter) = Waiter::join(&self.drawn.waiting, MAX_WAITING) else {
             return self.take_share(nodes);
         };
-        // An old failure says nothing about the owner now.
-        if self.is_cut_off() && self.since(&self.last_failure) >= REQUEST_TIMEOUT {
-            self.drawn.is_cut_off.store(false, Ordering::Release);
-        }
-        let arrived = Instant::now();
+        let deadline = Instant::now() + REQUEST_TIMEOUT + owners.usual_delay();
         let mut responses = 0;
-        while responses < MAX_DRAWS && arrived.elapsed() < REQUEST_TIMEOUT {
+        while responses < MAX_DRAWS && Instant::now() < deadline {
             let ended = self.drawn.drawing_ended.notified();
             if let Some(_drawing) = Drawing::begin(&self.drawn) {
                 self.draw(owners, nodes).await;
@@ -166,24 +176,26 @@ impl SharedThrottle {
     }
 
     async fn draw(&self, owners: &impl Owners, nodes: u64) {
-        let was_cut_off = self.is_cut_off();
+        // An old failure says nothing about the owner now.
+        let was_cut_off = self.is_cut_off() && self.since(&self.last_failure) < REQUEST_TIMEOUT;
+        self.drawn.is_cut_off.store(was_cut_off, Ordering::Release);
         if was_cut_off && self.since(&self.last_failure) < RETRY_DELAY {
             sleep(RETRY_DELAY).await;
         }
         let before = self.now();
-        let drawn = owners.draw_throttle(self.next_message(nodes, before)).await;
+        let drawn = owners.draw_throttle(&self.drawn, self.next_message(nodes, before)).await;
         let now = self.now();
+        let began = if was_cut_off { self.outage_began.load(Ordering::Acquire) } else { before };
+        self.drawn.record_wait(began, now, owners.usual_delay());
         match &drawn {
-            Some(drawn) => drawn.add_to(&self.drawn, before, now),
-            None => {
-                if !was_cut_off {
-                    self.outage_began.store(before, Ordering::Release);
-                }
-                self.drawn.mark_delayed(now);
+            Ok(drawn) => drawn.add_to(&self.drawn, before, now),
+            Err(failure) => {
+                self.is_unsupported.store(*failure == DrawFailure::Unsupported, Ordering::Relaxed);
+                self.outage_began.store(began, Ordering::Release);
                 self.last_failure.store(now, Ordering::Release);
             }
         }
-        self.drawn.is_cut_off.store(drawn.is_none(), Ordering::Release);
+        self.drawn.is_cut_off.store(drawn.is_err(), Ordering::Release);
     }
 
     fn next_message(&self, nodes: u64, now: u64) -> DrawThrottle {
@@ -201,7 +213,7 @@ impl SharedThrottle {
         DrawThrottle { tokens, waiting, unreported: self.unreported.swap(0, Ordering::Relaxed) }
     }
 
-    /// The time that has passed since a moment; zero if the moment is in the future.
+    /// The time that has passed since a moment.
     fn since(&self, moment: &AtomicU64) -> Duration {
         Duration::from_nanos(self.now().saturating_sub(moment.load(Ordering::Acquire)))
     }

@@ -12,9 +12,9 @@ use rand::{Rng, SeedableRng};
 use tokio::task::{LocalSet, spawn_local};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::usage::draw_messages::{DrawThrottle, Drawn, Visit};
+use crate::usage::draw_messages::{DrawFailure, DrawThrottle, Drawn, Visit};
 use crate::usage::limits::Rate;
-use crate::usage::local_tokens::REQUEST_TIMEOUT;
+use crate::usage::local_tokens::{LocalTokens, REQUEST_TIMEOUT, Shortage};
 use crate::usage::refill_time::RefillTime;
 use crate::usage::shared_bucket::SharedBucket;
 use crate::usage::shared_throttle::{Owners, SharedThrottle};
@@ -44,6 +44,8 @@ enum Owner {
     Healthy,
     /// Every draw times out.
     Unreachable,
+    /// The owner's release does not count throttles.
+    Outdated,
     /// Draws fail at once for this time in each [`OUTAGE_INTERVAL`], as if a DNS lookup failed.
     Failing(Duration),
     /// The owner pauses for this time in each [`OUTAGE_INTERVAL`], and then serves all draws.
@@ -73,19 +75,31 @@ struct World {
 struct Link(Rc<World>, u64);
 
 impl Owners for Link {
-    async fn draw_throttle(&self, ask: DrawThrottle) -> Option<Drawn> {
+    async fn draw_throttle(
+        &self,
+        _: &LocalTokens,
+        ask: DrawThrottle,
+    ) -> Result<Drawn, DrawFailure> {
         let Self(world, node) = self;
         world.draws.set(world.draws.get() + 1);
         let since_outage = world.started.elapsed().as_millis() % OUTAGE_INTERVAL.as_millis();
         let since_outage = Duration::from_millis(since_outage as u64);
         let pause = match world.case.owner {
             Owner::Unreachable => DURATION * 2,
-            Owner::Failing(outage) if since_outage < outage => return None,
+            Owner::Failing(outage) if since_outage < outage => {
+                return Err(DrawFailure::Unreachable);
+            }
+            Owner::Outdated => return Err(DrawFailure::Unsupported),
             Owner::Pausing(outage) => outage.saturating_sub(since_outage),
             Owner::Failing(_) | Owner::Healthy => Duration::ZERO,
         };
         let serving = spawn_local(Rc::clone(world).serve(*node, ask, pause));
-        timeout(TIMEOUT, serving).await.ok()?.ok()
+        let served = timeout(TIMEOUT, serving).await.map_err(|_| DrawFailure::Unreachable)?;
+        Ok(served.expect("the owner's response"))
+    }
+
+    fn usual_delay(&self) -> Duration {
+        Duration::ZERO
     }
 }
 
@@ -145,8 +159,15 @@ async fn offer_load(case: Case) -> (f64, u64) {
         let link = Link(Rc::clone(&world), world.node());
         let throttle = Rc::clone(&throttles[link.1 as usize]);
         spawn_local(async move {
-            let taken = timeout(REQUEST_TIMEOUT + TIMEOUT * 2, throttle.take(&link, case.nodes));
+            let max_wait = match case.owner {
+                Owner::Healthy | Owner::Outdated => TIMEOUT,
+                _ => REQUEST_TIMEOUT + TIMEOUT * 2,
+            };
+            let taken = timeout(max_wait, throttle.take(&link, case.nodes));
             let is_allowed = taken.await.expect("the wait is limited");
+            if !is_allowed && case.traffic < 1.0 && !matches!(case.owner, Owner::Healthy) {
+                assert_eq!(throttle.shortage(1.0, case.nodes), Shortage::Cluster, "{case:?}");
+            }
             link.0.passed.set(link.0.passed.get() + u64::from(is_allowed));
         });
     }
@@ -200,11 +221,22 @@ fn a_short_outage_of_the_owner_rejects_no_caller_within_the_limit() {
     }
 }
 
+/// The run itself checks the reason of each rejection.
+#[test]
+fn requests_that_an_outage_gathers_beyond_the_burst_are_not_blamed_on_callers() {
+    let outages = [400, 700, 1800].map(Duration::from_millis);
+    for owner in [outages.map(Owner::Failing), outages.map(Owner::Pausing)].concat() {
+        let case = Case { owner, ..case(9, (100.0, 20), 0.7, Load::Jumping) };
+        let (passed, _) = run(case);
+        assert!((0.85..=1.0).contains(&passed), "{passed} {case:?}");
+    }
+}
+
 #[test]
 fn nodes_that_cannot_reach_the_owner_use_their_shares() {
-    for nodes in [3, 5] {
+    for (nodes, owner) in [(3, Owner::Unreachable), (5, Owner::Unreachable), (3, Owner::Outdated)] {
         let case = case(nodes, (100.0, 100), 3.0, Load::Even);
-        let (passed, draws) = run(Case { owner: Owner::Unreachable, ..case });
+        let (passed, draws) = run(Case { owner, ..case });
         // The reserves come in addition to the shares.
         assert!((0.95..1.06).contains(&passed), "{passed}");
         assert!(draws <= nodes * 2 * DURATION.as_secs(), "{draws}");
