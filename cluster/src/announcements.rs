@@ -14,7 +14,7 @@ use crate::raft::{Command, Outcome};
 use crate::release::ReleaseNumber;
 use crate::roster::{self, MemberState, Roster};
 use crate::transaction::{Condition, Transaction};
-use crate::{Index, NodeId, proposal};
+use crate::{Index, NodeId, proposal, settled};
 
 /// Interval between checks of the records.
 const INTERVAL: Duration = Duration::from_millis(500);
@@ -102,7 +102,13 @@ pub(crate) async fn record_start(inner: &Arc<Inner>) {
 /// Records that this node has stopped cleanly. Returns whether that is committed.
 pub(crate) async fn announce_stop(inner: &Arc<Inner>) -> bool {
     inner.records.stopped_at.get_or_init(|| Clock::system().seconds());
-    !inner.is_stopped() && roster::roster(inner).has_majority() && record_own(inner).await
+    let is_committed =
+        !inner.is_stopped() && roster::roster(inner).has_majority() && record_own(inner).await;
+    // Members learn of a commit only from a leader, and there may be none after this one.
+    if is_committed && inner.leads() {
+        settled::settled_elsewhere(inner, inner.applied(), TIMEOUT).await;
+    }
+    is_committed
 }
 
 /// Records the releases of the members that write no record.

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
@@ -46,6 +47,14 @@ pub(crate) async fn settled(inner: &Arc<Inner>, index: Index, within: Duration) 
         }
     }
     settled
+}
+
+/// Like [`settled`], for a stopping node, whose own application processes no further commits.
+pub(crate) async fn settled_elsewhere(inner: &Arc<Inner>, index: Index, within: Duration) {
+    let others = inner.members().into_iter().filter(|(node, _)| *node != inner.id());
+    let asked =
+        others.map(|(node, member)| ask_settled(Arc::clone(inner), node, member, index, within));
+    let _ = tokio::time::timeout(within + inner.allowance(), join_all(asked)).await;
 }
 
 /// Waits until this node has processed everything up to `index`, for another node.

@@ -125,6 +125,22 @@ fn a_stop_is_known_after_a_restart_of_all_nodes_until_the_member_is_removed() {
 }
 
 #[test]
+fn learners_know_that_their_only_voter_has_stopped() {
+    let run = async |seed| {
+        let world = World::new(seed, 1, false);
+        world.found().await?;
+        for _ in 0..2 {
+            world.add_learner().await?;
+        }
+        world.stop(0).await;
+        all_see(&world, 1, "stopped").await
+    };
+    for seed in 0..8 {
+        in_counted_time(seed, run(seed)).expect("it goes well");
+    }
+}
+
+#[test]
 fn learners_still_reach_each_other_while_all_voters_are_down() {
     let run = async {
         let world = with_learners(1, 8).await?;
