@@ -1,6 +1,7 @@
 //! The members of the cluster as rate limits see them: which node owns a key's bucket, and which
 //! share of a rate the nodes on this side of a partition have.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -17,6 +18,8 @@ const MINORITY_USE: Duration = Duration::from_secs(7);
 pub(super) struct Membership {
     /// Members that are serving, this node among them.
     live: Vec<u64>,
+    /// The time at which each member joined, unless it was already in this node's first view.
+    joined: BTreeMap<u64, Option<Instant>>,
     /// Number of members that have a share: the live ones, and those that may be serving elsewhere.
     size: usize,
     /// Since when this node has been without a majority of the voters.
@@ -26,23 +29,31 @@ pub(super) struct Membership {
 impl Membership {
     /// The view of a node without peers.
     pub(super) fn alone(node: u64) -> Self {
-        Self { live: vec![node], size: 1, cut_off_since: None }
+        Self { live: vec![node], joined: BTreeMap::new(), size: 1, cut_off_since: None }
     }
 
     /// The view that follows this one, from the members' current states.
     pub(super) fn updated(&self, members: &[(u64, MemberState)], has_majority: bool) -> Self {
-        let has_share = |state: MemberState| match state {
+        let is_first_view = self.joined.is_empty();
+        let joined = |node: u64| match self.joined.get(&node) {
+            Some(joined) => *joined,
+            None => (!is_first_view).then(Instant::now),
+        };
+        let has_share = |node: u64, state: MemberState| match state {
             MemberState::Serving => true,
             MemberState::Stopped { .. } => false,
             // A minority cannot tell which of the others the majority still counts.
             MemberState::Silent { silence, has_ended } => {
-                !has_majority || !has_ended && silence < UNREACHABLE_SHARE
+                // A member records its start before it serves, and that record is a sign of life.
+                let has_started = joined(node).is_none_or(|joined| silence <= joined.elapsed());
+                !has_majority || has_started && !has_ended && silence < UNREACHABLE_SHARE
             }
         };
         let live = members.iter().filter(|(_, state)| *state == MemberState::Serving);
         Self {
             live: live.map(|(node, _)| *node).collect(),
-            size: members.iter().filter(|(_, state)| has_share(*state)).count(),
+            joined: members.iter().map(|(node, _)| (*node, joined(*node))).collect(),
+            size: members.iter().filter(|(node, state)| has_share(*node, *state)).count(),
             cut_off_since: (!has_majority).then(|| self.cut_off_since.unwrap_or_else(Instant::now)),
         }
     }
@@ -131,6 +142,18 @@ mod tests {
             let members = members(states, Duration::from_secs(seconds));
             let view = Membership::alone(1).updated(&members, has_majority);
             assert_eq!((view.size(), view.share(false)), (size, share), "{states} {seconds}");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_new_member_has_no_share_before_its_first_sign_of_life() {
+        let seconds = Duration::from_secs;
+        let view = Membership::alone(1).updated(&members("++", seconds(0)), true);
+        let view = view.updated(&members("++??", seconds(2)), true);
+        assert_eq!(view.share(false), 1.0);
+        tokio::time::advance(seconds(3)).await;
+        for (silence, share) in [(5, 1.0), (2, 0.5)] {
+            assert_eq!(view.updated(&members("++??", seconds(silence)), true).share(false), share);
         }
     }
 
