@@ -59,6 +59,11 @@ impl Candidates {
         self.newcomers.remove(&node);
     }
 
+    /// Whether a member has yet to respond after its join or its return.
+    pub(super) fn is_newcomer(&self, node: u64) -> bool {
+        self.newcomers.contains_key(&node)
+    }
+
     /// The member to draw from. `recent_owner` has served this bucket's last draw, if that is recent.
     pub(super) fn choose(
         &mut self,

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
+use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until, timeout_at};
 use turnpike_cluster::{Cluster, Message, SendError};
 
@@ -220,6 +221,8 @@ impl Inner {
             let owner = self.choose_owner(local).ok_or(DrawFailure::Unreachable)?;
             let response = if owner == self.cluster.id() {
                 Ok(serve(self, owner, ask))
+            } else if self.is_stalled_newcomer(owner).await {
+                break;
             } else {
                 self.cluster.send(owner, ask.clone(), timeout(owner)).await
             };
@@ -248,14 +251,28 @@ impl Inner {
         let OwnerChoice { owner, probe } =
             self.candidates.lock().choose(&self.membership.load(), &local.bucket, recent_owner)?;
         if let Some(node) = probe {
-            let inner = Arc::clone(self);
-            tasks::spawn(async move {
-                if inner.cluster.send(node, DrawTokens::probe(), PASSED_OVER).await.is_ok() {
-                    inner.candidates.lock().responded(node);
-                }
-            });
+            self.start_probe(node);
         }
         Some(owner)
+    }
+
+    /// Whether a member is new and leaves a probe unanswered. DNS may still have its former address,
+    /// where a draw would hang for seconds after the cluster has found the current one.
+    async fn is_stalled_newcomer(self: &Arc<Self>, node: u64) -> bool {
+        if !self.candidates.lock().is_newcomer(node) {
+            return false;
+        }
+        let deadline = Instant::now() + OWNER_TIMEOUT + self.cluster.allowance();
+        timeout_at(deadline, self.start_probe(node)).await.is_err()
+    }
+
+    fn start_probe(self: &Arc<Self>, node: u64) -> JoinHandle<()> {
+        let inner = Arc::clone(self);
+        tasks::spawn(async move {
+            if inner.cluster.send(node, DrawTokens::probe(), PASSED_OVER).await.is_ok() {
+                inner.candidates.lock().responded(node);
+            }
+        })
     }
 
     fn draw(&self, node: u64, ask: &DrawTokens) -> Drawn {
