@@ -104,8 +104,9 @@ pub(crate) async fn announce_stop(inner: &Arc<Inner>) -> bool {
     inner.records.stopped_at.get_or_init(|| Clock::system().seconds());
     let is_committed =
         !inner.is_stopped() && roster::roster(inner).has_majority() && record_own(inner).await;
-    // Members learn of a commit only from a leader, and there may be none after this one.
-    if is_committed && inner.leads() {
+    // Members learn of a commit only from a leader, and there may be none after this one. That
+    // includes the stops of other voters, even if this node's own was not committed.
+    if !inner.is_stopped() && inner.leads() {
         settled::settled_elsewhere(inner, inner.applied(), TIMEOUT).await;
     }
     is_committed
