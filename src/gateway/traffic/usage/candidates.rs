@@ -11,7 +11,8 @@ use tokio::time::Instant;
 
 use super::membership::Membership;
 
-/// Time for which a member owns no buckets after a failed draw, and the interval between probes.
+/// Time for which a member that has ended or is starting owns no buckets. Busy buckets also probe a new
+/// member at this interval.
 pub(super) const PASSED_OVER: Duration = Duration::from_millis(500);
 /// Maximum time for which a member counts as new. It limits how long a bucket has several owners if
 /// only some nodes can reach the member.

@@ -44,7 +44,7 @@ impl Membership {
             MemberState::Stopped { .. } => false,
             // A minority cannot tell which of the others the majority still counts.
             MemberState::Silent { silence, has_ended } => {
-                // A member records its start before it serves, and that record is a sign of life.
+                // A member probes its peers or records its start before it serves.
                 let has_started = joined(node).is_none_or(|joined| silence <= joined.elapsed());
                 !has_majority || has_started && !has_ended && silence < UNREACHABLE_SHARE
             }

@@ -124,6 +124,7 @@ impl RateLimiter {
 
     async fn wait_for_token(&self, local: &LocalTokens) -> bool {
         let Some(_waiter) = Waiter::join(&local.waiting, MAX_WAITING) else { return false };
+        let arrived = self.0.now();
         let deadline = Instant::now() + REQUEST_TIMEOUT + self.allowance();
         loop {
             if local.take(self.0.now()) {
@@ -137,7 +138,7 @@ impl RateLimiter {
             tokio::pin!(ended);
             ended.as_mut().enable();
             if let Some(_drawing) = Drawing::begin(local) {
-                if self.draw(local, deadline).await.is_none() {
+                if self.draw(local, arrived, deadline).await.is_none() {
                     if Instant::now() + RETRY_DELAY > deadline {
                         return false;
                     }
@@ -150,7 +151,7 @@ impl RateLimiter {
     }
 
     /// Draws tokens from the bucket's owner, be it this node. None if the owner did not answer.
-    async fn draw(&self, local: &LocalTokens, deadline: Instant) -> Option<()> {
+    async fn draw(&self, local: &LocalTokens, arrived: u64, deadline: Instant) -> Option<()> {
         let before = self.0.now();
         let mut ask = DrawTokens::next(local, before);
         let Rate { per_second, burst } = local.rate;
@@ -166,7 +167,7 @@ impl RateLimiter {
         let drawn = self.0.ask(local, &ask, Inner::draw, timeout).await.ok();
         let now = self.0.now();
         local.is_cut_off.store(drawn.is_none(), Ordering::Release);
-        local.record_wait(before, now, self.allowance());
+        local.record_wait(arrived, now, self.allowance());
         drawn?.add_to(local, before, now);
         Some(())
     }
