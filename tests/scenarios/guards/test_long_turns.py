@@ -286,12 +286,20 @@ KINDS = (
 @pytest.fixture(scope="module")
 def gateway(tmp_path_factory, backend, functions):
     echo = http_apis.played(functions, lambda event: {"statusCode": 200, "body": event["body"]})
-    place = lambda number: {"environment": lambda_environment(functions)}
+    # With several workers, the input and the plain requests could reach different threads.
+    place = lambda number: {"environment": lambda_environment(functions), "workers": 1}
     with nodes(tmp_path_factory.mktemp("turns"), 1, place) as (node,):
         yield Gateway(node, backend, echo)
 
 
-@pytest.mark.parametrize("kind", KINDS)
+#: On a busy machine, the unoptimized build can exceed the time limit of a web ACL's inspection.
+TIME_LIMITED = (pattern_on_body, pattern_on_query, argument_rules)
+
+
+@pytest.mark.parametrize(
+    "kind",
+    [pytest.param(it, marks=pytest.mark.alone) if it in TIME_LIMITED else it for it in KINDS],
+)
 def test_the_longest_turn_is_short(gateway, kind):
     # A shared core's speed varies by a factor of two. Long work would show in every attempt.
     for _ in range(3):
