@@ -386,7 +386,7 @@ def test_a_header_may_arrive_in_pieces(passed, header):
     link = connect(passed.port, PROXY)
     for byte in header:
         link.sendall(bytes([byte]))
-        # The only worker serves others meanwhile, and so sees each piece by itself.
+        # Serving another caller gives the node time to see each piece by itself.
         assert ask(connect(passed.port, CALLER), "/").status == 403
     assert forwarded(ask(link, passed.echo))[0] == CALLER
 
