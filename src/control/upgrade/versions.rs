@@ -56,7 +56,7 @@ pub(crate) fn check(
         match after {
             BehaviorVersion::V0_2 => findings.add(KEPT, served.subject(), []),
             BehaviorVersion::V0_2Plus => findings.add(CARRIED, served.subject(), []),
-            BehaviorVersion::V0_3 | BehaviorVersion::V0_4 => {}
+            BehaviorVersion::V0_3 | BehaviorVersion::V0_4 | BehaviorVersion::V0_5 => {}
         }
         let certificates = places(Difference::CertificateFormat, served, domains);
         if release == Release::V0_2 && after == before && !certificates.is_empty() {
@@ -129,6 +129,12 @@ fn places(difference: Difference, served: &Served, domains: &[DomainName]) -> Ve
         }
         Difference::RolloutCriteria | Difference::UnroutedLabels => {
             vec![format!("stage {}", served.stage)]
+        }
+        Difference::CacheDirectives => {
+            Vec::from_iter(served.has_cache.then(|| served.place("cache")))
+        }
+        Difference::WeakEtags => {
+            Vec::from_iter(served.compresses.then(|| served.place("compression")))
         }
         Difference::BufferedMode => {
             routes(&|route| !served.is_http_api && has_mode(route, Some(TransferMode::Buffered)))

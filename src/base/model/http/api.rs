@@ -45,7 +45,7 @@ pub struct Api {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cors: Option<Cors>,
     /// Its behavior version. Absent if a release before 0.4.0 wrote the document last.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(flatten, with = "crate::rest::behavior::stored")]
     pub behavior: Option<BehaviorVersion>,
 }
 

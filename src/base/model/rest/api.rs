@@ -43,7 +43,7 @@ pub struct RestApi {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub region: Option<String>,
     /// Its behavior version. Absent if a release before 0.4.0 wrote the document last.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(flatten, with = "crate::rest::behavior::stored")]
     pub behavior: Option<BehaviorVersion>,
     /// The resource `/`.
     pub root: ResourceId,

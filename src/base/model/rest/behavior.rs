@@ -26,6 +26,8 @@ spelled!(
         V0_3 = "0.3",
         /// The behavior of 0.4.0.
         V0_4 = "0.4",
+        /// The behavior of 0.5.0.
+        V0_5 = "0.5",
     }
 );
 
@@ -53,6 +55,10 @@ pub enum Difference {
     Preflights,
     /// An empty response template passes the body through.
     EmptyTemplates,
+    /// Caches obey the backend's `Cache-Control` and `Expires`.
+    CacheDirectives,
+    /// Compression weakens the `ETag`.
+    WeakEtags,
 }
 
 /// The description of a [`Difference`], in Markdown.
@@ -72,7 +78,7 @@ pub struct Row {
 }
 
 /// All differences, in the order of [`Difference`]. The manual's table is generated from this one.
-pub const DIFFERENCES: [Row; 10] = [
+pub const DIFFERENCES: [Row; 12] = [
     Row {
         difference: Difference::CertificateFormat,
         since: BehaviorVersion::V0_2Plus,
@@ -155,11 +161,28 @@ pub const DIFFERENCES: [Row; 10] = [
         after: "the backend's body passes through, as at AWS",
         remedy: "To hide the backend's body, use a template that has only a comment, such as `##`.",
     },
+    Row {
+        difference: Difference::CacheDirectives,
+        since: BehaviorVersion::V0_5,
+        subject: "a backend's `Cache-Control` and `Expires` on a stage with a cache",
+        before: "the stage's TTL applies; a REST API also caches `no-store`, `no-cache` and 5xx \
+                 responses",
+        after: "they shorten or prevent caching, 5xx responses need a lifetime, and hits have an `Age`",
+        remedy: "Make the backend send `s-maxage`, without `no-store` or `no-cache`.",
+    },
+    Row {
+        difference: Difference::WeakEtags,
+        since: BehaviorVersion::V0_5,
+        subject: "the `ETag` of a response that the gateway compresses",
+        before: "unchanged",
+        after: "weak, as in `W/\"1\"`, and `Accept-Ranges` is removed",
+        remedy: "If callers use `If-Match`, make the backend send `Cache-Control: no-transform`.",
+    },
 ];
 
 impl BehaviorVersion {
     /// The version of new APIs.
-    pub const NEWEST: Self = Self::V0_4;
+    pub const NEWEST: Self = Self::V0_5;
 
     /// Returns `true` if this version has the newer behavior.
     #[inline]
@@ -180,6 +203,41 @@ impl BehaviorVersion {
     /// The version of an API with this field and these tags, unless its [`Origins`] decide.
     pub fn stated(field: Option<Self>, tags: &Strings) -> Option<Self> {
         Self::of_tags(tags).or(field)
+    }
+}
+
+/// The stored form of an API's version. 0.4.0 cannot read a document whose `behavior` has a later
+/// version, so such a version is stored in a second member, which 0.4.0 ignores.
+pub(crate) mod stored {
+    use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+    use super::BehaviorVersion;
+
+    #[derive(Serialize, Deserialize)]
+    struct StoredVersion {
+        #[serde(skip_serializing_if = "Option::is_none")]
+        behavior: Option<BehaviorVersion>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        later_behavior: Option<String>,
+    }
+
+    pub(crate) fn serialize<S: Serializer>(
+        version: &Option<BehaviorVersion>,
+        serializer: S,
+    ) -> Result<S::Ok, S::Error> {
+        let behavior = version.map(|it| it.min(BehaviorVersion::V0_4));
+        let later = version.filter(|it| *it > BehaviorVersion::V0_4);
+        let later_behavior = later.map(|it| it.to_string());
+        StoredVersion { behavior, later_behavior }.serialize(serializer)
+    }
+
+    /// Reads the version of a future release as the newest known version.
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(
+        deserializer: D,
+    ) -> Result<Option<BehaviorVersion>, D::Error> {
+        let StoredVersion { behavior, later_behavior } = StoredVersion::deserialize(deserializer)?;
+        let parse = |text: String| BehaviorVersion::parse(&text).unwrap_or(BehaviorVersion::NEWEST);
+        Ok(later_behavior.map(parse).or(behavior))
     }
 }
 
