@@ -11,6 +11,17 @@ use super::{Catalog, Error, keys};
 
 /// Bytes by which an edit that adds no resource may always grow, so that settings can be changed.
 const SMALL_GROWTH: i64 = 4096;
+/// Estimated memory of a stage without its deployments, in bytes.
+const STAGE_MEMORY: usize = 12 << 10;
+/// Estimated memory of a compiled method or route, in bytes.
+const METHOD_MEMORY: usize = 1536;
+/// Estimated memory for each byte of a compressed snapshot. It covers templates and models.
+const SNAPSHOT_FACTOR: usize = 8;
+
+/// The estimated memory of a compiled stage, in bytes.
+pub fn stage_memory(methods: usize, snapshot_bytes: usize) -> u64 {
+    (STAGE_MEMORY + methods * METHOD_MEMORY + snapshot_bytes * SNAPSHOT_FACTOR) as u64
+}
 
 tokio::task_local! {
     static EXEMPT: ();

@@ -38,7 +38,7 @@ use turnpike_cluster::{Cluster, Fork, NoSpace, Settled, TransactError, View, Wat
 
 pub use api_keys::JoinError;
 pub use backup_secrets::SecretMismatch;
-pub use budget::{Charge, beyond_budget};
+pub use budget::{Charge, beyond_budget, stage_memory};
 pub use change_listener::ChangeListener;
 pub use client_identities::{CertificateUse, ClientIdentity, EncodedIdentity};
 pub use document::{Document, EncodedDocument, Stored};

@@ -10,6 +10,11 @@ use crate::rest::{Strings, Verb, spelled};
 /// Length of the IDs of portals, products and pages.
 pub const ID_LENGTH: usize = 10;
 
+/// The tag that states where a portal's TLS connections end. Its only value is [`TLS_AT_PROXY`].
+pub const TLS_TAG: &str = "turnpike:tls";
+/// The value of [`TLS_TAG`] for a proxy that terminates TLS without reporting it.
+pub const TLS_AT_PROXY: &str = "proxy";
+
 /// A portal.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Portal {
@@ -43,6 +48,13 @@ pub struct Portal {
     pub wants_preview: bool,
     /// Tags.
     pub tags: Strings,
+}
+
+impl Portal {
+    /// Whether a request that states no scheme counts as HTTPS.
+    pub fn has_tls_proxy(&self) -> bool {
+        self.tags.get(TLS_TAG).is_some_and(|value| value == TLS_AT_PROXY)
+    }
 }
 
 /// A portal product: pages that belong together.
