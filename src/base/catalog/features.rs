@@ -67,6 +67,10 @@ features! {
         STREAMED_RESPONSES = "the response transfer mode of HTTP APIs",
         WEBHOOK_EVENTS = "a webhook's list of events",
     }
+    5 {
+        LITERAL_PATHS = "the tag turnpike:paths",
+        STREAM_LIFETIMES = "the tag turnpike:max-stream-seconds",
+    }
 }
 
 /// Some members lack a feature. The message names one of them, and the remedy.

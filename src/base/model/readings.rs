@@ -6,6 +6,33 @@
 
 use percent_encoding::percent_decode_str;
 
+use crate::rest::Strings;
+
+/// The tag by which an API's owner states how its backends read paths.
+pub const PATHS_TAG: &str = "turnpike:paths";
+/// The only value of [`PATHS_TAG`].
+pub const LITERAL: &str = "literal";
+/// The advice for an owner whose request was rejected because of another reading.
+pub const REMEDY: &str =
+    "if the API's backends read paths literally, set its tag turnpike:paths=literal";
+
+/// How the backends of an API read paths.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum PathReading {
+    /// The backends may use any reading.
+    #[default]
+    Any,
+    /// Only the path as it was sent counts, as at AWS.
+    Literal,
+}
+
+impl PathReading {
+    /// Reads an API's tags. Earlier releases stored any value, so an invalid one is ignored.
+    pub fn of_tags(tags: &Strings) -> Self {
+        if tags.get(PATHS_TAG).is_some_and(|it| it == LITERAL) { Self::Literal } else { Self::Any }
+    }
+}
+
 /// Maximum size of all readings of a path, in bytes.
 const MAX_SIZE: usize = 32 << 10;
 

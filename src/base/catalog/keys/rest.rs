@@ -116,6 +116,11 @@ pub fn parse_stage(key: &str) -> Option<(ApiId, StageName)> {
     }
 }
 
+/// Parses the key of a REST API; `None` for every other key.
+pub fn parse_rest_api(key: &str) -> Option<ApiId> {
+    key.strip_prefix("restapis/").filter(|api| !api.contains('/')).map(ApiId::new)
+}
+
 /// Parses the key of a stage's cache flushes, in both versions; `None` for every other key.
 pub fn parse_flushes(key: &str) -> Option<(ApiId, StageName)> {
     let (api, stage) = key

@@ -8,6 +8,7 @@ use turnpike_model::connection::{PASSTHROUGH_TAG, RESUME_TAG};
 use turnpike_model::http::{
     CACHE_TAG, FEATURES_TAG, ResponseCache, RestFeature, TRANSFER_MODE_TAG,
 };
+use turnpike_model::readings::{LITERAL, PATHS_TAG};
 use turnpike_model::rest::behavior::{BEHAVIOR_TAG, BehaviorVersion};
 use turnpike_model::rest::{
     RATE_LIMIT_HEADERS_TAG, ROLLOUT_TAG, STICKY_TAG, Sticky, Strings, TOKEN_HOLDERS_TAG,
@@ -72,17 +73,26 @@ pub(crate) async fn check_releases(catalog: &Catalog, tags: &Strings) -> Result<
     })
 }
 
-/// Rejects a change of an API's tag that a member of an earlier release would ignore.
+/// Rejects a change of an API's tag that is invalid, or that a member of an earlier release would
+/// ignore. A value that is in `stored` passes, because earlier releases accepted any value.
 pub(crate) async fn check_upgraded(
     catalog: &Catalog,
     tags: &Strings,
     stored: &Strings,
 ) -> Result<(), Error> {
+    let changed = |name: &str| tags.get(name).filter(|value| Some(*value) != stored.get(name));
+    if let Some(value) = changed(PATHS_TAG).filter(|value| *value != LITERAL) {
+        return Err(Error::bad_request(format!(
+            "Invalid value '{value}' of tag '{PATHS_TAG}': expected {LITERAL}. For the default, \
+             remove the tag"
+        )));
+    }
     for (name, feature) in [
+        (PATHS_TAG, Feature::LITERAL_PATHS),
         (BEHAVIOR_TAG, Feature::BEHAVIOR_VERSIONS),
         (TRANSFER_MODE_TAG, Feature::STREAMED_RESPONSES),
     ] {
-        if tags.get(name).is_some_and(|value| Some(value) != stored.get(name)) {
+        if changed(name).is_some() {
             catalog.require(feature).await.map_err(Error::conflict)?;
         }
     }

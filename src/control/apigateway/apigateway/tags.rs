@@ -88,7 +88,8 @@ impl Target<'_> {
             super::tagging::check_socket_tags(&self.control.catalog, is_websocket, &tags, stored)
                 .await?;
         }
-        if matches!(thing, Taggable::RestApi(_) | Taggable::Api(_)) {
+        let is_api = matches!(thing, Taggable::RestApi(_) | Taggable::Api(_));
+        if is_api {
             super::tagging::check_upgraded(&self.control.catalog, &tags, &found.tags).await?;
         }
         let is_plan = matches!(thing, Taggable::UsagePlan(_));
@@ -97,7 +98,7 @@ impl Target<'_> {
         }
         if tags != found.tags {
             let index = self.commit((found.retag)(tags)).await?;
-            if is_stage || is_plan {
+            if is_api || is_stage || is_plan {
                 self.control.settle(index).await;
             }
             if let Taggable::UsagePlan(plan) = &thing {

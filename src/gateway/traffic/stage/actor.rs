@@ -8,6 +8,7 @@ use actix::{
 };
 use serde::Serialize;
 
+use super::api_tags::ApiTags;
 use super::cache;
 use super::canary::Side;
 use super::compiled::CarriedOver;
@@ -100,10 +101,14 @@ impl StageActor {
     fn compile(&mut self) -> Result<Option<Compiled>, turnpike_catalog::Error> {
         self.carried_over.begin();
         let key = keys::api_stage(&self.observed.api, &self.observed.stage);
-        match self.catalog.read(|documents| documents.exists(&key)) {
-            true => self.compile_routes(),
-            false => self.compile_methods(),
+        let mut compiled = match self.catalog.read(|documents| documents.exists(&key)) {
+            true => self.compile_routes()?,
+            false => self.compile_methods()?,
+        };
+        if let Some((stage, ..)) = &mut compiled {
+            stage.api_tags = ApiTags::read(&self.catalog, &stage.api)?;
         }
+        Ok(compiled)
     }
 
     /// Reads stage and deployments of an HTTP or a WebSocket API, as of one commit.

@@ -2,6 +2,7 @@
 //! find the result in the [`Directory`].
 
 mod actor;
+mod api_tags;
 mod bucket;
 mod cache;
 mod canary;

@@ -14,6 +14,7 @@ use tokio::sync::watch;
 use turnpike_cluster::{Changed, WatchError};
 
 use super::actor::{Close, Compile, Flush, Observe, Observed, StageActor};
+use super::api_tags::ApiTags;
 use super::directory::Directory;
 use super::domain_names::BasePaths;
 use super::private_access::PrivateAccess;
@@ -113,7 +114,10 @@ impl StageSupervisor {
             if let Some((api, stage)) = stage {
                 self.refresh(api, stage).await;
             } else if let Some(api) = keys::parse_api(&key.key) {
+                self.refresh_tags(&api).await;
                 self.refresh_api(api);
+            } else if let Some(api) = keys::parse_rest_api(&key.key) {
+                self.refresh_tags(&api).await;
             } else if let Some(id) = keys::parse_certificate(&key.key) {
                 self.refresh_certificate(id).await;
             } else if *key.key == *origins.as_str()
@@ -187,6 +191,18 @@ impl StageSupervisor {
         let is_http =
             found.ok().flatten().is_some_and(|found| found.value.protocol == Protocol::Http);
         self.directory.set_http_api(api, is_http);
+    }
+
+    /// Compiles the stages of an API again if the settings in its tags have changed.
+    async fn refresh_tags(&mut self, api: &ApiId) {
+        // If the API is unreadable, its stages' actors report the error.
+        let tags = ApiTags::read(&self.catalog, api).ok();
+        let is_outdated = |stage: &StageName| {
+            let served = self.directory.find(api.as_str(), stage.as_str());
+            served.is_some_and(|it| Some(it.api_tags) != tags)
+        };
+        let stages = self.actors.keys().filter(|(id, stage)| id == api && is_outdated(stage));
+        self.compile_all(stages.cloned().collect::<Vec<_>>()).await;
     }
 
     /// Brings all custom domain names up to date, as of the commit that was read or a later one.

@@ -29,6 +29,7 @@ mod templates;
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use super::api_tags::ApiTags;
 use super::canary::Side;
 use super::measurement::CompiledTrial;
 use super::stage_acl::StageAcl;
@@ -96,6 +97,8 @@ pub struct CompiledStage {
     pub(crate) has_tunnels: bool,
     /// The web ACL, if one is associated.
     pub(crate) web_acl: Option<Box<StageAcl>>,
+    /// The settings in the API's current tags.
+    pub(crate) api_tags: ApiTags,
     /// The metrics of requests to the stage's own deployment.
     metrics: SideMetrics,
 }
@@ -260,6 +263,7 @@ impl CompiledStage {
             canary,
             usage_identifier,
             web_acl: None,
+            api_tags: ApiTags::default(),
         }
     }
 
@@ -289,6 +293,7 @@ impl CompiledStage {
             is_resumable: false,
             has_tunnels: false,
             web_acl: None,
+            api_tags: ApiTags::default(),
         }
     }
 
