@@ -104,11 +104,74 @@ pub fn shortened(path: &str) -> Vec<String> {
     let steps: [&[Step]; 3] =
         [&[without_parameters, without_escaped_parameters], &[resolved], &[without_trailing_slash]];
     let mut found = apply(path, &steps, usize::MAX).unwrap_or_default();
-    let twice = trimmed(&without_parameters(&decoded(&decoded(path)).replace('\\', "/")));
-    if twice.split('/').any(|segment| segment == "..") {
-        found.push(resolved(&twice));
-    }
+    found.extend(climbed(path));
     found
+}
+
+/// The reading of a path that has a hidden `..` segment.
+fn climbed(path: &str) -> Option<String> {
+    let twice = trimmed(&without_parameters(&decoded(&decoded(path)).replace('\\', "/")));
+    twice.split('/').any(|segment| segment == "..").then(|| resolved(&twice))
+}
+
+/// A kind of punctuation that a server may omit.
+struct Omission {
+    omit: Step,
+    /// Each function puts another character in the place of the punctuation.
+    probes: &'static [fn(&str, char) -> String],
+}
+
+/// The steps of [`shortened`], in their order.
+const OMISSIONS: [Omission; 4] = [
+    Omission {
+        omit: without_parameters,
+        probes: &[|path, other| path.replace(';', &other.to_string())],
+    },
+    Omission {
+        omit: without_escaped_parameters,
+        probes: &[|path, other| {
+            let escape = format!("%{:x}", u32::from(other));
+            path.replace(';', &other.to_string()).replace("%3B", &escape).replace("%3b", &escape)
+        }],
+    },
+    Omission {
+        omit: resolved,
+        probes: &[
+            |path, other| path.replacen("//", &format!("/{other}/"), 1),
+            |path, other| path.replacen("//", &format!("/{other}"), 1),
+            |path, other| path.replacen("//", &format!("{other}/"), 1),
+        ],
+    },
+    Omission {
+        omit: without_trailing_slash,
+        probes: &[|path, other| format!("{}{other}", path.strip_suffix('/').unwrap_or(path))],
+    },
+];
+
+/// One character of each class that a wildcard may stand for. Their escapes have only digits.
+const STAND_INS: [char; 4] = ['a', 'A', '0', '!'];
+
+/// Whether a rule that matches a path also matches its [`shortened`] readings, apart from those that
+/// omit punctuation which the rule asks for.
+///
+/// A rule asks for punctuation if no other character can take its place: `^/orders/` asks for the
+/// last slash of `/orders/`, but `^/orders.+` does not. Only the rule's results count, so rules with
+/// the same meaning get the same answer.
+pub fn is_intended(path: &str, matches: &dyn Fn(&str) -> bool) -> bool {
+    climbed(path).is_none_or(|it| matches(&it)) && survives(path, &OMISSIONS, matches)
+}
+
+fn survives(path: &str, omissions: &[Omission], matches: &dyn Fn(&str) -> bool) -> bool {
+    let [Omission { omit, probes }, later @ ..] = omissions else { return true };
+    let shorter = omit(path);
+    let is_harmless = if shorter == path {
+        true
+    } else if matches(&shorter) {
+        survives(&shorter, later, matches)
+    } else {
+        !probes.iter().any(|probe| STAND_INS.iter().any(|other| matches(&probe(path, *other))))
+    };
+    is_harmless && survives(path, later, matches)
 }
 
 fn apply(path: &str, steps: &[&[Step]], limit: usize) -> Option<Vec<String>> {

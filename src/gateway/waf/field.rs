@@ -26,6 +26,10 @@ pub(crate) struct Workspace {
     pub(crate) effort: Effort,
     /// Whether the last rate-based rule that matched did so only because this node is cut off.
     pub(crate) is_within_rate: Cell<bool>,
+    /// Whether another reading of the path has changed a statement's result.
+    pub(crate) has_reread_path: Cell<bool>,
+    /// Whether `OversizeHandling` has decided a statement about the body.
+    pub(crate) has_skipped_body: Cell<bool>,
     json: OnceCell<Box<Parsed>>,
     pub(crate) parts: OnceCell<Box<Parts>>,
 }
@@ -134,6 +138,9 @@ impl Field {
         let are_headers_oversize =
             || headers.wire_size() > MAX_BYTES || headers.iter().count() > MAX_COUNT;
         let forced = |oversize: Forced, is_oversize: bool| oversize.filter(|_| is_oversize);
+        let forced_by_body = |oversize: Forced| {
+            forced(oversize, request.is_body_oversize).inspect(|_| space.has_skipped_body.set(true))
+        };
         let can_split = |length: usize| space.effort.spend(EFFORT_PER_BYTE * length);
         match self {
             Self::Method | Self::Path | Self::Query => false,
@@ -168,11 +175,10 @@ impl Field {
                 })
             }
             Self::Body(_) | Self::Json(_) if request.body.is_empty() => false,
-            Self::Body(it) => {
-                forced(*it, request.is_body_oversize).unwrap_or_else(|| test(request.body))
+            Self::Body(it) => forced_by_body(*it).unwrap_or_else(|| test(request.body)),
+            Self::Json(it) => {
+                forced_by_body(it.oversize).unwrap_or_else(|| it.matches(request, space, test))
             }
-            Self::Json(it) => forced(it.oversize, request.is_body_oversize)
-                .unwrap_or_else(|| it.matches(request, space, test)),
         }
     }
 }

@@ -21,6 +21,7 @@ mod rules;
 mod samples;
 mod spellings;
 mod statement;
+mod strict_rules;
 mod tally;
 mod text_test;
 mod transform;
@@ -43,6 +44,7 @@ pub use request::Request;
 pub use rule::{Rule, Unenforced, Visibility};
 pub use samples::{Sample, Samples};
 pub use spellings::Spellings;
+pub use strict_rules::{oversize_body_rules, path_rules};
 pub use tally::{Counted, Place, Tally};
 pub use web_acl::{Inspection, WebAcl};
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use percent_encoding::percent_decode;
 use turnpike_http::{Headers, Known};
+use turnpike_model::readings::PathReading;
 
 use crate::spellings::Spellings;
 
@@ -27,6 +28,8 @@ pub struct Request<'r> {
     pub body: &'r [u8],
     /// Whether the body is longer than that limit, or is compressed.
     pub is_body_oversize: bool,
+    /// How the API's backends read paths.
+    pub paths: PathReading,
     /// The other readings of the path and the header names, if there are any.
     pub spellings: Option<&'r Spellings>,
 }

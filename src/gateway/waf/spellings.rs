@@ -15,7 +15,7 @@ pub struct Spellings {
 
 impl Spellings {
     /// `None` if all backends agree, as they do for most requests. The path begins with `prefix`
-    /// bytes that name the stage, whose case only the gateway reads.
+    /// bytes that have only one reading, such as the stage's name.
     #[inline]
     pub fn of(path: &str, prefix: usize, headers: &Headers) -> Option<Box<Self>> {
         let is_plain = readings::is_plain(path.get(prefix..).unwrap_or(path));

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use turnpike_model::readings::{PathReading, is_intended};
+
 use crate::addresses::{Forwarded, IpSet};
 use crate::aggregation::Aggregation;
 use crate::attacks::{Check, Signature, Values};
@@ -13,6 +15,9 @@ use crate::request::Request;
 use crate::spellings::Spellings;
 use crate::text_test::TextTest;
 use crate::transform::Transformations;
+
+/// The effort of making one byte of a path's variant.
+const PROBE_EFFORT: usize = 40;
 
 pub(crate) enum Statement {
     /// Matches every request, for the default action.
@@ -112,16 +117,24 @@ impl Text {
     fn matches_spellings(&self, subject: &Subject<'_>, spellings: &Spellings) -> bool {
         let Subject { request, space, readings, .. } = *subject;
         let as_sent = self.matches(request, space);
-        let matches_path = |path: &String| self.matches(&Request { path, ..*request }, space);
+        let matches_path = |path: &str| self.matches(&Request { path, ..*request }, space);
+        let probe =
+            |path: &str| space.effort.spend(PROBE_EFFORT * path.len()) && matches_path(path);
         match (&self.field, &spellings.headers) {
             _ if readings == Readings::Sent || matches!(self.test, TextTest::Size(..)) => as_sent,
-            (Field::Path, _) if readings == Readings::All => {
-                as_sent
-                    && (self.test.names_irregular(request.path)
-                        || spellings.shortened.iter().all(matches_path))
-            }
             (Field::Path, _) => {
-                as_sent || spellings.paths.as_ref().is_none_or(|all| all.iter().any(matches_path))
+                let has_matched = if readings == Readings::All {
+                    as_sent
+                        && (spellings.shortened.iter().all(|it| matches_path(it))
+                            || (probe(request.path) && is_intended(request.path, &probe)))
+                } else {
+                    let others = spellings.paths.as_ref();
+                    as_sent || others.is_none_or(|all| all.iter().any(|it| matches_path(it)))
+                };
+                if has_matched != as_sent && !space.effort.is_interrupted() {
+                    space.has_reread_path.set(true);
+                }
+                has_matched
             }
             (Field::Header(_) | Field::Headers(_), Some(headers)) if readings == Readings::Any => {
                 as_sent || self.matches(&Request { headers, ..*request }, space)
@@ -180,9 +193,7 @@ impl Statement {
         let Subject { request, rates, matched, doubtful, space, readings } = *subject;
         match self {
             Self::Always | Self::Text(..) => self.matches(subject),
-            Self::MixedCase(both) => {
-                both[0].matches(subject) || (readings == Readings::Any && both[1].matches(subject))
-            }
+            Self::MixedCase(both) => both[0].matches(subject) || both[1].stops_other_case(subject),
             Self::Addresses(set, None) => set.contains(request.address),
             Self::Addresses(set, Some(header)) => header
                 .any(request, |address| address.map_or(header.fallback, |it| set.contains(it))),
@@ -233,6 +244,17 @@ impl Statement {
                 !statement.matches(&Subject { readings: readings.negated(), ..*subject })
             }
         }
+    }
+
+    /// Evaluates the lowercase test of [`Self::MixedCase`].
+    fn stops_other_case(&self, subject: &Subject<'_>) -> bool {
+        let has_matched = subject.readings == Readings::Any
+            && subject.request.paths == PathReading::Any
+            && self.matches(subject);
+        if has_matched {
+            subject.space.has_reread_path.set(true);
+        }
+        has_matched
     }
 
     pub(crate) fn reads_body(&self) -> bool {

@@ -81,24 +81,6 @@ impl TextTest {
         }
     }
 
-    /// Whether it asks for a semicolon, a repeated slash or a trailing slash in a path that it matches.
-    pub(crate) fn names_irregular(&self, path: &str) -> bool {
-        let is_irregular = |text: &[u8]| {
-            let has =
-                |part: &[u8]| text.windows(part.len()).any(|it| it.eq_ignore_ascii_case(part));
-            has(b";") || has(b"%3b") || has(b"//")
-        };
-        match self {
-            Self::Exactly(text) | Self::EndsWith(text) => {
-                is_irregular(text) || text.ends_with(b"/")
-            }
-            Self::StartsWith(text) => is_irregular(text) || text == path.as_bytes(),
-            Self::Contains(finder) => is_irregular(finder.needle()),
-            Self::Patterns(patterns) => patterns.iter().any(|it| it.names_irregular_path),
-            Self::ContainsWord(_) | Self::Size(..) => false,
-        }
-    }
-
     /// The worst effort for one byte of a value.
     pub(crate) fn weight(&self) -> usize {
         match self {

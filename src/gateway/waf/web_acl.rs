@@ -62,6 +62,16 @@ impl Inspection {
         matches!(decided.statement, Statement::Rate(_)) && self.space.is_within_rate.get()
     }
 
+    /// Whether another reading of the path has changed the result of a statement.
+    pub fn has_reread_path(&self) -> bool {
+        self.space.has_reread_path.get()
+    }
+
+    /// Whether `OversizeHandling` has decided a statement about the body.
+    pub fn has_skipped_body(&self) -> bool {
+        self.space.has_skipped_body.get()
+    }
+
     /// Whether it has stopped at a rule for which its limit was too low.
     pub fn is_interrupted(&self) -> bool {
         self.space.effort.is_interrupted()

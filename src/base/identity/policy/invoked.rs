@@ -2,14 +2,21 @@
 //!
 //! A statement that restricts access applies if it names any reading, in any case of letters. One
 //! that grants access applies only if it also names each reading that omits a part of the path.
+//! The request's context can waive the other readings with [`PATHS_KEY`].
 
 use std::cell::OnceCell;
 
 use super::pattern::{Arn, ArnPattern, Context};
 use turnpike_model::readings;
+use turnpike_model::rest::Verb;
 
 /// The action whose resources are `API/STAGE/VERB/PATH`.
-const INVOKE: &str = "execute-api:Invoke";
+pub(super) const INVOKE: &str = "execute-api:Invoke";
+/// The context key that waives other readings. With the value [`readings::LITERAL`], none counts.
+/// The key is looked up only if a reading changes a result, so ordinary requests do not pay for it.
+pub const PATHS_KEY: &str = readings::PATHS_TAG;
+/// The value of [`PATHS_KEY`] with which only statements that restrict access use other readings.
+pub const LITERAL_GRANTS: &str = "literal-grants";
 
 /// The last part of such a resource's ARN.
 pub(super) struct Invoked<'a> {
@@ -33,24 +40,55 @@ impl<'a> Invoked<'a> {
     pub(super) fn is_restricted_by(&self, pattern: &ArnPattern, context: Context<'_>) -> bool {
         let matches = |place: &str| pattern.matches_place(place, self.start, context);
         let all = || self.all.get_or_init(|| readings::all(self.path()).map(|it| self.places(it)));
-        matches(self.place) || all().as_ref().is_none_or(|all| all.iter().any(|it| matches(it)))
+        let names_reading = matches(self.place)
+            || all().as_ref().is_none_or(|all| all.iter().any(|it| matches(it)));
+        names_reading
+            && (pattern.matches_place(self.place, usize::MAX, context)
+                || context(PATHS_KEY) != [readings::LITERAL])
     }
 
-    /// The places that a statement has to name too, if this pattern of it grants access.
-    pub(super) fn also_needed(&self, pattern: &ArnPattern) -> &[String] {
+    /// Whether a pattern that names the path as it was sent grants access. `is_listed` says whether
+    /// the pattern's statement names a place.
+    pub(super) fn is_granted_by(
+        &self,
+        pattern: &ArnPattern,
+        is_listed: impl Fn(&str) -> bool,
+        context: Context<'_>,
+    ) -> bool {
         let all = self.shortened.get_or_init(|| self.places(readings::shortened(self.path())));
-        if all.is_empty() || pattern.has_irregular_place() { &[] } else { all }
+        let names = |path: &str| {
+            let place = self.place_of(path);
+            // A longer list must not grant less, so other patterns count only for real readings.
+            pattern.matches_place(&place, usize::MAX, context)
+                || (all.contains(&place) && is_listed(&place))
+        };
+        all.iter().all(|it| is_listed(it))
+            || context(PATHS_KEY).iter().any(|it| it == readings::LITERAL || it == LITERAL_GRANTS)
+            || (pattern.has_irregular_place() && readings::is_intended(self.path(), &names))
     }
 
     fn path(&self) -> &str {
         &self.place[self.start..]
     }
 
-    fn places(&self, paths: Vec<String>) -> Vec<String> {
-        let place =
-            |path: &String| [&self.place[..self.start], path.trim_start_matches('/')].concat();
-        paths.iter().map(place).collect()
+    fn place_of(&self, path: &str) -> String {
+        [&self.place[..self.start], path.trim_start_matches('/')].concat()
     }
+
+    fn places(&self, paths: Vec<String>) -> Vec<String> {
+        paths.iter().map(|path| self.place_of(path)).collect()
+    }
+}
+
+/// Whether other readings can make a pattern stop an ordinary request. `restricts` if being named
+/// takes access away.
+pub(super) fn depends_on_readings(pattern: &ArnPattern, restricts: bool) -> bool {
+    let Some(place) = pattern.place_in("execute-api") else { return false };
+    // A wildcard can stand for the stage and the method together, so a path may start early.
+    let is_path = |(at, part): (usize, &str)| {
+        !matches!(part, "" | "*") && (at > 2 || Verb::parse(part).is_none())
+    };
+    place.split('/').enumerate().skip(2).any(is_path) && (restricts || place.ends_with("/*"))
 }
 
 #[cfg(test)]
@@ -97,8 +135,33 @@ mod tests {
         // An authorizer may return the ARN that it was given.
         ("Allow", "Resource", "A%7Cb;c//d/", &["A%7Cb;c//d/"], &["A%7Cb/d"]),
         ("Allow", "Resource", "a%3Bb", &["a%3Bb"], &["a"]),
-        ("Allow", "Resource", "pets/*/", &["pets/1/"], &["pets/1"]),
+        (
+            "Allow",
+            "Resource",
+            "pets/*/",
+            &["pets/1/"],
+            &["pets/1", "pets/%252e%252e/a/", "pets/;/"],
+        ),
+        ("Allow", "Resource", "a;v=*", &["a;v=1", "a;v=1/"], &["a;v=/%252e%252e/b"]),
     ];
+
+    #[test]
+    fn statements_about_paths_are_found() {
+        for (effect, resource, expected) in [
+            ("Allow", "execute-api:r:1:api/prod/GET/pets/*", true),
+            ("Allow", "execute-api:r:1:api/prod/GET/pets", false),
+            ("Allow", "execute-api:r:1:api/prod/GET/*", false),
+            ("Deny", "execute-api:r:1:api/prod/GET/links/aB3x", true),
+            ("Deny", "*:r:1:api/*/admin", true),
+            ("Deny", "execute-api:r:1:api/*/*/*", false),
+            ("Deny", "s3:::bucket/a/b/c", false),
+        ] {
+            let arn = format!("arn:aws:{resource}");
+            let statement = json!({"Effect": effect, "Action": "*", "Resource": arn});
+            let policy = Policy::parse(&json!({"Statement": statement})).expect("a policy");
+            assert_eq!(!policy.path_statements().is_empty(), expected, "{effect} {resource}");
+        }
+    }
 
     #[test]
     fn no_reading_of_a_path_gets_another_result() {

@@ -27,6 +27,7 @@ use syntax::{listed, mismatch};
 
 pub use document::{DocumentKind, Malformed, check_document};
 pub use grants::{Grants, Layer, Match, Named, Ruling};
+pub use invoked::{LITERAL_GRANTS, PATHS_KEY};
 pub use keys::context_keys;
 pub use pattern::Wildcards;
 pub use position::{Position, statement_positions};
@@ -155,6 +156,11 @@ impl Policy {
             Some(statement) => (Decision::Allowed, Some(statement)),
             None => (Decision::ImplicitDeny, None),
         }
+    }
+
+    /// The statements that can stop an ordinary call of an API by another reading of its path.
+    pub fn path_statements(&self) -> Vec<&StatementId> {
+        self.statements.iter().filter(|it| it.depends_on_readings()).map(|it| &it.id).collect()
     }
 
     /// Length of the longest resource pattern, in bytes.

@@ -20,6 +20,7 @@ use crate::message::{Peer, Refusal};
 use crate::stage::{SharedAcl, StageAcl};
 use turnpike_http::{Body, BodyError, Headers, Known, grpc};
 use turnpike_mapping::path::normalized;
+use turnpike_model::readings::{PathReading, REMEDY};
 use turnpike_waf::{
     Action, CustomResponse, Inspection, Place, Request, Rule, Spellings, WebAcl,
     has_inserted_prefix,
@@ -100,6 +101,7 @@ async fn go_on(
 struct OwnedRequest {
     texts: [String; 2],
     prefix: usize,
+    paths: PathReading,
     bytes: [Vec<u8>; 2],
     headers: Headers,
     rest: (IpAddr, Duration, bool),
@@ -110,6 +112,7 @@ impl OwnedRequest {
         Self {
             texts: [request.path, request.query].map(str::to_owned),
             prefix,
+            paths: request.paths,
             bytes: [request.method, request.body].map(<[u8]>::to_vec),
             headers: request.headers.clone(),
             rest: (request.address, request.now, request.is_body_oversize),
@@ -117,7 +120,8 @@ impl OwnedRequest {
     }
 
     fn inspect<T>(&self, run: impl FnOnce(&Request<'_>) -> T) -> T {
-        let Self { texts: [path, query], prefix, bytes: [method, body], headers, rest } = self;
+        let Self { texts: [path, query], prefix, paths, bytes: [method, body], headers, rest } =
+            self;
         let (spellings, (address, now, is_body_oversize)) =
             (Spellings::of(path, *prefix, headers), *rest);
         let spellings = spellings.as_deref();
@@ -130,6 +134,7 @@ impl OwnedRequest {
             now,
             body,
             is_body_oversize,
+            paths: *paths,
             spellings,
         })
     }
@@ -238,11 +243,10 @@ fn inspect(
     }
     drop(path);
     outcome.decided("web ACL", |_| describe(of_stage, acl, &inspection.counted, decided));
-    let Rule { name, action, .. } = &acl.rules[decided];
+    let rule @ Rule { action, .. } = &acl.rules[decided];
     outcome.context_mut().is_allowed_by_acl = Some(matches!(action, Action::Allow(_)));
     if let Action::Block(response) = action {
-        let is_share = inspection.is_limited_to_share(&acl.rules[decided]);
-        return Err(blocked(shared, name, response.clone(), is_share));
+        return Err(blocked(shared, rule, response.clone(), inspection, &located.request));
     }
     // Backends trust these headers, so callers must not be able to send them.
     let is_forged = located.request.headers.iter().any(|(name, _)| has_inserted_prefix(&name));
@@ -260,17 +264,25 @@ fn inspect(
     Ok(true)
 }
 
-/// The refusal for a rule that blocks. `is_share` says that only a share of its limit is exceeded.
+/// The refusal for a rule that blocks.
 fn blocked(
     acl: &SharedAcl,
-    rule: &str,
+    rule: &Rule,
     response: Option<Arc<CustomResponse>>,
-    is_share: bool,
+    inspection: &Inspection,
+    request: &crate::message::Request,
 ) -> Refusal {
-    let reason = format!("rule {rule} of the web ACL {} blocked the request", acl.name);
-    if is_share {
+    let mut reason = format!("rule {} of the web ACL {} blocked the request", rule.name, acl.name);
+    if inspection.is_limited_to_share(rule) {
         let reason = format!("{reason} below its limit, because this node has no majority");
         return Refusal::filtered(reason, response).caused_by_cluster();
+    }
+    if inspection.has_reread_path() {
+        reason.extend(["; another reading of the path changed a match: ", REMEDY]);
+    }
+    if inspection.has_skipped_body() && is_compressed(request) {
+        reason += "; a compressed body is oversize: to accept it uninspected, set OversizeHandling \
+                   to CONTINUE";
     }
     Refusal::filtered(reason, response)
 }
@@ -322,6 +334,7 @@ fn view<'r>(
             || (!start.is_empty()
                 && (is_compressed(request) || matches!(request.body, Body::Stream { .. })))
             || (start.first() == Some(&1) && grpc::has_content_type(&request.headers)),
+        paths: stage.api_tags.paths,
         spellings,
     }
 }
@@ -336,7 +349,7 @@ fn is_compressed(request: &crate::message::Request) -> bool {
 
 /// The path that rules see: the stage or the base path, one slash, and the path that is routed.
 /// Routing ignores further slashes there, and a base path may end within a segment. Also returns the
-/// length of what precedes the routed path.
+/// length of the part that has only one reading.
 fn path(located: &Located) -> (Cow<'_, str>, usize) {
     let Located { request, stage, path, form, .. } = located;
     let (sent, is_http) = (request.uri.path(), stage.base.http.is_some());
@@ -363,7 +376,10 @@ fn path(located: &Located) -> (Cow<'_, str>, usize) {
         }
         Form::ExecuteApi | Form::Other => Cow::Owned(stage.path_of(&within)),
     };
-    let prefix = whole.len().saturating_sub(within.len());
+    let prefix = match stage.api_tags.paths {
+        PathReading::Any => whole.len().saturating_sub(within.len()),
+        PathReading::Literal => whole.len(),
+    };
     (whole, prefix)
 }
 

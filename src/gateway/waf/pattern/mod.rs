@@ -34,8 +34,6 @@ pub(crate) struct Pattern {
     is_utf: bool,
     /// The worst effort for one byte of a value.
     pub(crate) weight: usize,
-    /// Whether its text has a semicolon, a repeated slash, or a slash at its end.
-    pub(crate) names_irregular_path: bool,
 }
 
 impl Pattern {
@@ -43,8 +41,7 @@ impl Pattern {
     /// that 0.3.0 stored, which keeps its meaning.
     pub(crate) fn new(holder: &Value, is_pcre: bool) -> Result<Self, Invalid> {
         let pattern = text(holder, "RegexString")?;
-        let built =
-            parse(pattern, is_pcre).and_then(|(hir, is_utf)| Self::build(pattern, &hir, is_utf));
+        let built = parse(pattern, is_pcre).and_then(|(hir, is_utf)| Self::build(&hir, is_utf));
         work::check().map_err(|exhausted| Invalid::Limit(exhausted.to_string()))?;
         built.or_else(|cause| invalid(format!("the pattern {pattern:?} is invalid: {cause}")))
     }
@@ -69,7 +66,7 @@ impl Pattern {
         self.regex.is_match(value)
     }
 
-    fn build(pattern: &str, hir: &Hir, is_utf: bool) -> Result<Self, String> {
+    fn build(hir: &Hir, is_utf: bool) -> Result<Self, String> {
         let config = Regex::config()
             .utf8_empty(is_utf)
             // A complete automaton takes long to build, and is no faster than the lazy one.
@@ -85,15 +82,7 @@ impl Pattern {
             }
         })?;
         work::charge(STEPS_PER_BYTE * regex.memory_usage());
-        let plain = pattern.replace(r"\/", "/");
-        let names_irregular_path =
-            [";", "//", "/$", "/)", "/|"].iter().any(|part| plain.contains(part));
-        Ok(Self {
-            regex,
-            is_utf,
-            weight: EFFORT_PER_POSITION * positions(hir).max(1),
-            names_irregular_path,
-        })
+        Ok(Self { regex, is_utf, weight: EFFORT_PER_POSITION * positions(hir).max(1) })
     }
 }
 

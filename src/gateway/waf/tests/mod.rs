@@ -2,6 +2,7 @@
 
 mod detection;
 mod editions;
+mod readings;
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
@@ -146,6 +147,7 @@ fn matches_readings(acl: &WebAcl, rates: &Rates, request: &str, has_readings: bo
         now: Duration::from_secs(1_000_000),
         body: &[],
         is_body_oversize: false,
+        paths: Default::default(),
         spellings: spellings.as_deref(),
     };
     let mut inspection = Inspection::default();

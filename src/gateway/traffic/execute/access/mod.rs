@@ -126,14 +126,24 @@ async fn authorize_by_policy(
             if let Some(log) = outcome.log() {
                 log.write(&AccessLine::NotAuthorized);
             }
+            let of_api = resource_policy::of_api(routed, outcome.context())?;
+            let remedy = policy::remedy(outcome.context(), &arn, |request| {
+                match (permission.policy.decide(request), of_api) {
+                    (Decision::ImplicitDeny, Some(of_api)) => of_api.decide_anonymous(request),
+                    (decision, _) => decision,
+                }
+            });
             Err(match decision {
                 Decision::ExplicitDeny => denied(
                     "User is not authorized to access this resource with an explicit deny",
-                    format!("the authorizer's policy denies {arn}{}", statement(outcome.context())),
+                    format!(
+                        "the authorizer's policy denies {arn}{}{remedy}",
+                        statement(outcome.context())
+                    ),
                 ),
                 Decision::Allowed | Decision::ImplicitDeny => denied(
                     "User is not authorized to access this resource",
-                    format!("the authorizer's policy doesn't allow {arn}"),
+                    format!("the authorizer's policy doesn't allow {arn}{remedy}"),
                 ),
             })
         }

@@ -1,9 +1,14 @@
 //! Evaluates policies for a request, and makes the resource's ARN.
 
+use std::cell::Cell;
+
 use crate::execute::state::Context;
 use crate::message::Refusal;
-use turnpike_identity::policy::{AccessRequest, Decision, Policy, StatementId};
-use turnpike_model::arn;
+use turnpike_identity::policy::{
+    AccessRequest, Decision, LITERAL_GRANTS, PATHS_KEY, Policy, StatementId,
+};
+use turnpike_model::rest::AuthorizationType;
+use turnpike_model::{arn, readings};
 
 /// Maximum length of the ARN of a method with authorization, in bytes: AWS's limit.
 const MAX_METHOD_ARN: usize = 1600;
@@ -48,8 +53,60 @@ pub(super) fn ask<T>(
     evaluate: impl FnOnce(&AccessRequest<'_>) -> T,
 ) -> T {
     let also_in = Some(context.cluster_region());
-    let context = |key: &str| context.condition(key).into_iter().collect();
+    let context = |key: &str| condition(context, arn, key).into_iter().collect();
     evaluate(&AccessRequest { action: INVOKE, resource: arn, also_in, context: &context })
+}
+
+/// The value of a context key for the request with this ARN.
+fn condition(context: &Context, arn: &str, key: &str) -> Option<String> {
+    context.condition(key).or_else(|| {
+        (key == PATHS_KEY && is_folder_of_proxy(context, arn)).then(|| LITERAL_GRANTS.to_owned())
+    })
+}
+
+/// Whether an authenticated caller asks a greedy method for a path such as `/orders/`, and the API
+/// has no other method for `/orders`. A grant for `orders/*` then covers the path, as at AWS.
+#[cold]
+fn is_folder_of_proxy(context: &Context, arn: &str) -> bool {
+    let Some((deployed, method)) = context.deployed().zip(context.method()) else { return false };
+    let Some(path) = arn.splitn(4, '/').nth(3).and_then(|it| it.strip_suffix('/')) else {
+        return false;
+    };
+    let is_own = |reading: &str| {
+        let found = deployed.matching(reading, context.head().method.as_str());
+        found.is_some_and(|it| it.number == method.number)
+    };
+    method.authorization != AuthorizationType::None
+        && (method.is_default_route() || method.resource_path.ends_with("+}"))
+        && readings::shortened(path).is_empty()
+        && is_own(path)
+        && readings::all(path).is_some_and(|all| all.iter().all(|it| is_own(it)))
+}
+
+/// The end of the reason for a denial. It names the tag for literal paths if that tag would change
+/// the decision, and is otherwise empty.
+#[cold]
+pub(super) fn remedy(
+    context: &Context,
+    arn: &str,
+    decide: impl Fn(&AccessRequest<'_>) -> Decision,
+) -> String {
+    ask(context, arn, |request| {
+        let has_readings = Cell::new(false);
+        let literal = |key: &str| {
+            if key != PATHS_KEY {
+                return (request.context)(key);
+            }
+            has_readings.set(true);
+            vec![readings::LITERAL.to_owned()]
+        };
+        let decision = decide(&AccessRequest { context: &literal, ..*request });
+        if has_readings.get() && decision != decide(request) {
+            format!(", by another reading of the path; {}", readings::REMEDY)
+        } else {
+            String::new()
+        }
+    })
 }
 
 /// Evaluates a policy for a request.

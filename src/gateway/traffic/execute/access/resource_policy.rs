@@ -82,11 +82,11 @@ pub(super) fn evaluate(routed: &Routed, outcome: &mut Outcome) -> Result<Verdict
         Decision::ExplicitDeny => {
             let statement = policy::deciding(outcome.context(), arn, |it| policy.deciding(it));
             let reason = format!("the API's resource policy denies {arn}{statement}");
-            Err(refuse(arn, " with an explicit deny", reason, outcome))
+            Err(refuse(routed, " with an explicit deny", reason, outcome))
         }
         Decision::ImplicitDeny if is_private => {
             let reason = format!("the API is private, and its resource policy doesn't allow {arn}");
-            Err(refuse(arn, "", reason, outcome))
+            Err(refuse(routed, "", reason, outcome))
         }
         Decision::ImplicitDeny if policy.allows_principals_alone() => Ok(Verdict::ForPrincipals),
         Decision::ImplicitDeny => Ok(Verdict::Silent),
@@ -158,13 +158,18 @@ pub(super) fn admit(
         }
     };
     let arn = policy::method_arn(outcome.context(), &routed.path);
-    Err(refuse(&arn, "", format!("{reason} {arn}"), outcome))
+    Err(refuse(routed, "", format!("{reason} {arn}"), outcome))
 }
 
 /// The refusal of a caller without credentials, in AWS's words. The account is masked in them.
-fn refuse(arn: &str, how: &str, reason: String, outcome: &mut Outcome) -> Refusal {
+fn refuse(routed: &Routed, how: &str, mut reason: String, outcome: &mut Outcome) -> Refusal {
     note(outcome);
-    refusal(arn, how, reason)
+    let context = outcome.context();
+    let arn = policy::method_arn(context, &routed.path);
+    if let Ok(Some(of_api)) = of_api(routed, context) {
+        reason += &policy::remedy(context, &arn, |it| of_api.decide_anonymous(it));
+    }
+    refusal(&arn, how, reason)
 }
 
 fn note(outcome: &mut Outcome) {

@@ -11,12 +11,12 @@ use super::{denied, policy, resource_policy};
 use crate::authorizer::{Claim, decide, hash};
 use crate::execute::Backends;
 use crate::execute::route::METHOD_OVERRIDE;
-use crate::execute::state::{Context, Outcome, Routed};
+use crate::execute::state::{Outcome, Routed};
 use crate::message::{Details, Refusal, Request};
 use turnpike_functions::UrlAccess;
 use turnpike_http::{Body, RequestUri};
 use turnpike_iam::{CallerCache, KnownCaller};
-use turnpike_identity::policy::{AccessRequest, Asker, Decision, Layer, Ruling};
+use turnpike_identity::policy::{AccessRequest, Asker, Decision, Layer, ResourcePolicy, Ruling};
 use turnpike_identity::sigv4::{self, Service};
 use turnpike_model::arn;
 use turnpike_model::id::URL_ID_LENGTH;
@@ -44,7 +44,10 @@ pub(super) async fn authorize(
     outcome.context_mut().signed(&routed.request, &caller);
     outcome.identified();
     let resource = policy::checked_arn(outcome.context(), &routed.path)?;
-    let ruling = rule(routed, &caller, &resource, outcome.context())?;
+    let of_api = resource_policy::of_api(routed, outcome.context())?;
+    let is_private = outcome.context().deployed().is_some_and(|deployed| deployed.is_private);
+    let ruling =
+        policy::ask(outcome.context(), &resource, |it| rule(&caller, it, of_api, is_private));
     if ruling.is_allowed() {
         if outcome.context().domain.is_some() {
             let asker = Asker::Caller { principal: &caller.principal, has_boundary: false };
@@ -59,7 +62,10 @@ pub(super) async fn authorize(
     if let Some(log) = outcome.log() {
         log.write(&AccessLine::NotAuthorized);
     }
-    Err(unauthorized(&caller, &resource, &ruling))
+    let remedy = policy::remedy(outcome.context(), &resource, |request| {
+        rule(&caller, request, of_api, is_private).decision
+    });
+    Err(unauthorized(&caller, &resource, &ruling, &remedy))
 }
 
 /// Admits the caller of a function URL, for which the function's policy counts.
@@ -97,26 +103,22 @@ async fn authorize_url(
 /// What the policies of the caller and of the API say together. That of a private API must allow
 /// the call, whatever the caller's say.
 fn rule(
-    routed: &Routed,
     caller: &KnownCaller,
-    resource: &str,
-    context: &Context,
-) -> Result<Ruling, Refusal> {
-    let of_api = resource_policy::of_api(routed, context)?;
-    let condition = |key: &str| context.condition(key);
-    let region = context.cluster_region();
-    let ruling = decide(caller, &condition, (policy::INVOKE, resource, region), of_api);
-    let is_private = context.deployed().is_some_and(|deployed| deployed.is_private);
+    request: &AccessRequest<'_>,
+    of_api: Option<&ResourcePolicy>,
+    is_private: bool,
+) -> Ruling {
+    let ruling = caller.decide(request, of_api);
     let Some(of_api) = of_api.filter(|_| is_private && ruling.is_allowed()) else {
-        return Ok(ruling);
+        return ruling;
     };
     let principal = &caller.principal;
-    let value = |key: &str| principal.value(key).or_else(|| condition(key)).into_iter().collect();
-    let request =
-        AccessRequest { action: policy::INVOKE, resource, also_in: Some(region), context: &value };
+    let value =
+        |key: &str| principal.value(key).map_or_else(|| (request.context)(key), |it| vec![it]);
+    let request = AccessRequest { context: &value, ..*request };
     // Whom a boundary would have denied was denied above.
     let asker = Asker::Caller { principal, has_boundary: false };
-    Ok(match of_api.decide_for(asker, &request) {
+    match of_api.decide_for(asker, &request) {
         Decision::Allowed => ruling,
         Decision::ExplicitDeny | Decision::ImplicitDeny => Ruling {
             decision: Decision::ImplicitDeny,
@@ -124,7 +126,7 @@ fn rule(
             policy: None,
             statement: None,
         },
-    })
+    }
 }
 
 /// Looks up the permissions that the caller who has signed the request to connect has now, for what
@@ -235,7 +237,7 @@ fn refused(error: &sigv4::Refusal) -> Refusal {
 
 /// The refusal of a caller whose policies don't allow the call, in AWS's words. Only the resource's
 /// account is masked.
-fn unauthorized(caller: &KnownCaller, resource: &str, ruling: &Ruling) -> Refusal {
+fn unauthorized(caller: &KnownCaller, resource: &str, ruling: &Ruling, remedy: &str) -> Refusal {
     let how = if ruling.decision == Decision::ExplicitDeny { " with an explicit deny" } else { "" };
     let message = format!(
         "User: {} is not authorized to perform: {} on resource: {}{how}",
@@ -243,7 +245,7 @@ fn unauthorized(caller: &KnownCaller, resource: &str, ruling: &Ruling) -> Refusa
         policy::INVOKE,
         arn::masked(resource)
     );
-    let reason = refusal_reason(caller, resource, ruling);
+    let reason = refusal_reason(caller, resource, ruling) + remedy;
     denied(message, reason)
 }
 

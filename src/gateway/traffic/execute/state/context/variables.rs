@@ -10,9 +10,11 @@ use crate::execute::state::api_kind::ApiKind;
 use crate::execute::state::request_time;
 use crate::stage::Side;
 use turnpike_http::{FieldValue, Name};
+use turnpike_identity::policy::PATHS_KEY;
 use turnpike_identity::principal::CognitoIdentity;
 use turnpike_mapping::input::{self, Parameters};
 use turnpike_model::local_hosts;
+use turnpike_model::readings::{LITERAL, PathReading};
 
 /// Variables of a request that nobody signed, in AWS's order, with `identity` and the overrides
 /// among them.
@@ -188,9 +190,14 @@ impl Context {
         self.domain.as_ref()?.matched(&self.received, name.strip_prefix("customDomain.")?)
     }
 
+    fn has_literal_paths(&self) -> bool {
+        self.stage().is_some_and(|stage| stage.api_tags.paths == PathReading::Literal)
+    }
+
     /// The value of a condition key, given its lowercase name.
     pub(crate) fn condition(&self, key: &str) -> Option<String> {
         match key {
+            PATHS_KEY => self.has_literal_paths().then(|| LITERAL.to_owned()),
             "aws:sourcevpce" => self.vpc_endpoint()?.endpoint.clone(),
             "aws:sourcevpc" => self.vpc_endpoint()?.vpc.clone(),
             "aws:vpcsourceip" => {

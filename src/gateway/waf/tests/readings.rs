@@ -1,0 +1,62 @@
+//! Rules and the other readings of a path.
+
+use super::*;
+use crate::{oversize_body_rules, path_rules};
+
+fn path_pattern(pattern: &str) -> Value {
+    json!({"RegexMatchStatement": {
+        "RegexString": pattern, "FieldToMatch": {"UriPath": {}},
+        "TextTransformations": steps(&["NONE"]),
+    }})
+}
+
+#[test]
+fn a_rule_allows_only_the_punctuation_that_it_asks_for() {
+    let text = |position, search| bytes(json!({"UriPath": {}}), position, search, &["NONE"]);
+    let folders =
+        [r"^/(a|b)/", "^/a/.*", r"^/a\x2f", "^/a[/]", "^/(a/|b/)", "^/a/[^;]*$", "(?i)/A/"];
+    let folders =
+        folders.map(path_pattern).into_iter().chain([path("/a/"), text("CONTAINS", "/a/")]);
+    let mut cases: Vec<(Value, &[&str], &[&str])> = vec![
+        (path_pattern("^/a.+"), &["/a/b/"], &["/a/", "/a;", "/a%3B"]),
+        (path_pattern("^/a/.+"), &["/a/b;c"], &["/a//", "/a/;"]),
+        (path_pattern("^/[a-z/]{4}$"), &["/ab/c"], &["/abc/", "/a//b"]),
+        (path_pattern("^/.{4}$"), &[], &["/a%3B", "/a;;;"]),
+        (path_pattern(r"^/a/\d*/b"), &["/a/1/b/"], &["/a//b"]),
+        (path_pattern(r"^/$|\.css$"), &["/", "/a;b/c.css"], &["/admin;.css"]),
+        (path_pattern(r"^/a\x3bv=\d"), &["/a;v=1", "/a;v=1/"], &["/a;v=1/%252e%252e/b"]),
+        (path_pattern("^/get/https?:/{2}"), &["/get/http://a//b/"], &[]),
+        (text("CONTAINS_WORD", "open"), &["/open/"], &["/admin;open"]),
+        (text("EXACTLY", "/a;b//c%3Bd/"), &["/a;b//c%3Bd/"], &[]),
+    ];
+    for folder in folders {
+        cases.push((folder, &["/a/", "/a/b/", "/a//b"], &["/a", "/a/%252e%252e/c/"]));
+    }
+    for (statement, allowed, stopped) in cases {
+        let allowing = compiled(&[(statement.clone(), json!({"Action": {"Allow": {}}}))]);
+        let blocking = compiled(&[(not(statement.clone()), Value::Null)]);
+        for request in allowed.iter().chain(stopped) {
+            let has_match = |acl| matches_readings(acl, &Rates::default(), request, true) == "r0";
+            assert_eq!(has_match(&allowing), allowed.contains(request), "{statement} {request}");
+            assert_eq!(has_match(&blocking), stopped.contains(request), "{statement} {request}");
+        }
+    }
+}
+
+#[test]
+fn rules_that_are_stricter_than_at_aws_are_found() {
+    let action = |name: &str| json!({"Action": {name: {}}});
+    let body =
+        |it: &str| bytes(json!({"Body": {"OversizeHandling": it}}), "CONTAINS", "a", &["NONE"]);
+    let acl = web_acl(&[
+        (path("/DROP"), action("Block")),
+        (path("/a/"), action("Allow")),
+        (not(path_pattern("[^a-z]")), action("Allow")),
+        (path("/a"), action("Count")),
+        (json!({"OrStatement": {"Statements": [not(path("/a")), body("MATCH")]}}), action("Block")),
+        (body("CONTINUE"), action("Block")),
+        (body("NO_MATCH"), action("Allow")),
+    ]);
+    assert_eq!(path_rules(&acl), ["r0", "r2"]);
+    assert_eq!(oversize_body_rules(&acl), ["r4", "r6"]);
+}
