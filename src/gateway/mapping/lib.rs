@@ -7,6 +7,7 @@ pub mod brief;
 mod depth;
 pub mod detached;
 pub mod document;
+pub mod guards;
 pub mod http_parameters;
 pub mod input;
 pub mod jsonpath;

@@ -10,19 +10,22 @@ use crate::message::{Head, Refusal, Request};
 use crate::stage::{BasePaths, CompiledMethod, CompiledStage, Deployed, Directory, Side};
 use turnpike_mapping::parameters::Source;
 use turnpike_mapping::path;
-use turnpike_model::readings;
+use turnpike_model::readings::{self, PathReading, REMEDY};
 
 /// Checks the other readings of the path for which a method was chosen.
 #[inline]
 pub(super) fn check_method(
-    deployed: &Deployed,
+    stage: &CompiledStage,
+    side: Side,
     chosen: &CompiledMethod,
     verb: &Method,
     path: &str,
 ) -> Result<(), Refusal> {
+    let deployed = stage.deployed(side);
     match &deployed.guards.folded {
         None => Ok(()),
         Some(it) if !it.has_capitals && verb != Method::HEAD && readings::is_plain(path) => Ok(()),
+        Some(_) if stage.api_tags.paths == PathReading::Literal => Ok(()),
         Some(_) => check_readings(deployed, chosen, verb, path),
     }
 }
@@ -37,22 +40,20 @@ fn check_readings(
     let Some(folded) = &deployed.guards.folded else { return Ok(()) };
     // Frameworks serve HEAD with the handler for GET.
     let implied = (verb == Method::HEAD).then_some("GET");
-    let others = readings::all(path).ok_or_else(too_many)?;
+    let Some(others) = readings::all(path) else {
+        return if folded.bypasses_any(chosen) { Err(too_many()) } else { Ok(()) };
+    };
+    let own = folded.guard(chosen);
     for reading in others.iter().map(String::as_str).chain([path]) {
         let routed = match deployed.http {
             Some(_) if reading != path => path::encoded(reading),
             _ => Cow::Borrowed(reading),
         };
         for verb in implied.into_iter().chain([verb.as_str()]) {
-            let found = [deployed.matching(&routed, verb), folded.find(reading, verb, chosen)];
-            let mut found = found.into_iter().flatten().filter(|it| chosen.bypasses(it));
-            if let Some(other) = found.find(|it| Some(verb) != implied || chosen.leaves_head_to(it))
-            {
-                let name = match &other.route {
-                    Some(route) => route.key.clone(),
-                    None => format!("{} {}", other.verb, other.resource_path),
-                };
-                return Err(ambiguous(format!("{name}, which has other protection")));
+            let found = folded.bypassed(chosen, deployed.matching(&routed, verb), reading, verb);
+            let mut found = found.into_iter().flatten();
+            if let Some(other) = found.find(|it| Some(verb) != implied || own.leaves_head_to(it)) {
+                return Err(ambiguous(format!("{}, which has other protection", other.name())));
             }
         }
     }
@@ -86,17 +87,25 @@ pub(super) fn check_base_path(
     chosen: &CompiledStage,
     request: &Head,
 ) -> Result<(), Refusal> {
+    if chosen.api_tags.paths == PathReading::Literal {
+        return Ok(());
+    }
     let acl = |stage: &CompiledStage| stage.web_acl.as_ref().map(|it| it.shared.arn.clone());
-    for (api, name) in base_paths.other_stages(request).ok_or_else(too_many)? {
+    let mut others = base_paths.other_stages(request).ok_or_else(too_many)?;
+    others.sort_unstable();
+    others.dedup();
+    for (api, name) in others {
         if (chosen.api.as_str(), chosen.name.as_str()) == (&api, &name) {
             continue;
         }
         let Some(other) = directory.find(&api, &name) else { continue };
-        let is_protected = [Side::Base, Side::Canary].into_iter().any(|side| {
-            let deployed = other.deployed(side);
+        let is_protected = deployments(&other).any(|deployed| {
             deployed.guards.exist || deployed.resource_policy.is_some() || deployed.is_private
         });
-        if is_protected || (other.web_acl.is_some() && acl(&other) != acl(chosen)) {
+        let has_other_acl = other.web_acl.is_some() && acl(&other) != acl(chosen);
+        let may_reach =
+            |own: &Deployed| deployments(&other).any(|it| own.guards.may_reach(&it.guards));
+        if (is_protected || has_other_acl) && deployments(chosen).any(may_reach) {
             return Err(ambiguous(format!(
                 "the stage {name} of the API {api}, which is protected"
             )));
@@ -105,11 +114,15 @@ pub(super) fn check_base_path(
     Ok(())
 }
 
+fn deployments(stage: &CompiledStage) -> impl Iterator<Item = &Deployed> {
+    [&*stage.base].into_iter().chain(stage.canary.as_ref().map(|_| stage.deployed(Side::Canary)))
+}
+
 fn too_many() -> Refusal {
     ambiguous("many other paths".to_owned())
 }
 
 fn ambiguous(other: String) -> Refusal {
-    let reason = format!("the request is ambiguous: a backend could take it for {other}");
+    let reason = format!("the request is ambiguous: a backend could take it for {other}; {REMEDY}");
     Refusal::bad_request(StatusCode::BAD_REQUEST, "Bad Request").because(reason)
 }

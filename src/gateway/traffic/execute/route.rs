@@ -19,7 +19,7 @@ pub(super) const METHOD_OVERRIDE: HeaderName = HeaderName::from_static("x-http-m
 pub(super) fn find(mut located: Located, outcome: &mut Outcome) -> Result<Box<Routed>, Refusal> {
     let method = look_up(&mut located, outcome)?;
     let Located { request, stage, side, path, .. } = &mut located;
-    ambiguity::check_method(stage.deployed(*side), &method, &request.method, path)?;
+    ambiguity::check_method(stage, *side, &method, &request.method, path)?;
     let reads_headers = method.api_key_required || method.authorizer.is_some();
     if reads_headers && request.headers.has_odd_name(b"") {
         ambiguity::remove_lookalikes(&method, request, outcome);

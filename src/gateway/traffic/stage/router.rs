@@ -111,11 +111,22 @@ impl<T> Router<T> {
 
     /// The same where a slash at the end counts, as it does in HTTP APIs.
     pub fn find_exactly<'r>(&'r self, path: &str, verb: &str) -> Option<Found<'r, T>> {
+        self.find_among(path, verb, |_| true)
+    }
+
+    /// Like `find_exactly`, but as if only the methods existed that `is_known` accepts.
+    #[inline]
+    pub(super) fn find_among<'r>(
+        &'r self,
+        path: &str,
+        verb: &str,
+        is_known: impl Fn(&T) -> bool + Copy,
+    ) -> Option<Found<'r, T>> {
         let path = path.trim_start_matches('/');
         let mut parameters = Vec::new();
         let verb = Verb::parse(verb).filter(|verb| *verb != Verb::Any)?;
         let rest = (!path.is_empty()).then_some(path);
-        let method = self.root.find(rest, verb, &mut parameters)?;
+        let method = self.root.find(rest, verb, is_known, &mut parameters)?;
         parameters.reverse();
         Some(Found { method, parameters })
     }
@@ -124,35 +135,42 @@ impl<T> Router<T> {
 impl<T> Node<T> {
     /// Recursion is as deep as the tree, whose depth is limited by the maximum length of a resource
     /// path.
-    fn find(&self, rest: Option<&str>, verb: Verb, parameters: &mut PathParameters) -> Option<&T> {
+    fn find(
+        &self,
+        rest: Option<&str>,
+        verb: Verb,
+        is_known: impl Fn(&T) -> bool + Copy,
+        parameters: &mut PathParameters,
+    ) -> Option<&T> {
         let Some(rest) = rest else {
-            return pick(&self.methods, verb);
+            return pick(&self.methods, verb, is_known);
         };
         // Segments are short: `split_once` takes longer to begin than this takes in all.
         let (segment, after) = rest.split_at(rest.bytes().take_while(|byte| *byte != b'/').count());
         let after = after.get(1..);
         if let Some(found) =
-            self.literals.get(segment).and_then(|node| node.find(after, verb, parameters))
+            self.literals.get(segment).and_then(|node| node.find(after, verb, is_known, parameters))
         {
             return Some(found);
         }
         if let Some((name, node)) = self.variable.as_deref()
             && !segment.is_empty()
-            && let Some(found) = node.find(after, verb, parameters)
+            && let Some(found) = node.find(after, verb, is_known, parameters)
         {
             parameters.push((name.clone(), segment.to_owned()));
             return Some(found);
         }
         let (name, methods) = self.greedy.as_deref().filter(|_| !rest.is_empty())?;
-        let found = pick(methods, verb)?;
+        let found = pick(methods, verb, is_known)?;
         parameters.push((name.clone(), rest.to_owned()));
         Some(found)
     }
 }
 
-fn pick<T>(methods: &Methods<T>, verb: Verb) -> Option<&T> {
-    let with =
-        |wanted| methods.iter().find(|(known, _)| *known == wanted).map(|(_, method)| method);
+fn pick<T>(methods: &Methods<T>, verb: Verb, is_known: impl Fn(&T) -> bool) -> Option<&T> {
+    let with = |wanted| {
+        methods.iter().find(|(own, it)| *own == wanted && is_known(it)).map(|(_, method)| method)
+    };
     with(verb).or_else(|| with(Verb::Any))
 }
 

@@ -13,6 +13,7 @@ use super::resource_policy::CompiledPolicy;
 use super::routes::Routes;
 use crate::stage::router::Router;
 use turnpike_http::client::{Identity, Kinds, Upstream};
+use turnpike_mapping::guards::MethodGuard;
 use turnpike_model::http;
 use turnpike_model::id::{AuthorizerId, DeploymentId};
 use turnpike_model::rest::behavior::{BehaviorVersion, Difference};
@@ -116,7 +117,7 @@ impl Deployed {
             gateway_responses: GatewayResponses::new(&snapshot.gateway_responses, variables),
             size: shared.size,
             router,
-            guards: Guards::new(&all),
+            guards: Guards::new(&all, MethodGuard::of_methods(snapshot, variables)),
             routes: None,
             http: None,
         }

@@ -1,12 +1,17 @@
 //! Finds the better protected method that another reading of a request's path would select.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::integration::CompiledIntegration;
 use super::method::CompiledMethod;
+use crate::stage::Table;
 use crate::stage::router::Router;
+use turnpike_mapping::guards::{CalledProgram, MethodGuard};
 use turnpike_mapping::path;
-use turnpike_model::rest::{AuthorizationType, PathPart, Verb};
+use turnpike_model::rest::PathPart;
+
+/// Maximum number of pairs of programs that a request compares. Larger APIs count as sharing one.
+const MAX_PROGRAM_PAIRS: usize = 4096;
 
 /// How the methods of a deployment are protected.
 #[derive(Default)]
@@ -15,6 +20,8 @@ pub(crate) struct Guards {
     pub(crate) exist: bool,
     /// Set if the methods differ in their protection. Otherwise, no spelling matters.
     pub(crate) folded: Option<Box<Folded>>,
+    /// The programs that the methods call. Empty for a WebSocket API.
+    programs: BTreeSet<CalledProgram>,
 }
 
 /// The methods by their paths in lowercase, as a backend finds them that ignores case.
@@ -24,26 +31,43 @@ pub(crate) struct Folded {
     pub(crate) has_capitals: bool,
     /// In the order of their precedence.
     routers: [Router<Arc<CompiledMethod>>; 2],
+    default_route: Option<Arc<CompiledMethod>>,
+    /// The guard of each method that can be routed to, by the method's number.
+    guards: Table<usize, MethodGuard>,
 }
 
 impl Guards {
-    /// The guards of a REST API's methods, or of an HTTP API's routes.
-    pub(super) fn new(methods: &[Arc<CompiledMethod>]) -> Self {
-        let differs = |first: &CompiledMethod| {
-            methods.iter().any(|other| !first.covers(other) || !other.covers(first))
+    /// Takes a REST API's methods or an HTTP API's routes, and their guards in the same order.
+    pub(super) fn new(methods: &[Arc<CompiledMethod>], guards: Vec<MethodGuard>) -> Self {
+        debug_assert_eq!(methods.len(), guards.len());
+        let differs = |first: &MethodGuard| {
+            guards.iter().any(|other| !first.covers(other) || !other.covers(first))
         };
-        let are_mixed = methods.first().is_some_and(|first| differs(first));
-        let exist = methods.iter().any(|method| method.is_protected());
-        Self { exist, folded: are_mixed.then(|| Box::new(Folded::new(methods))) }
+        let are_mixed = guards.first().is_some_and(differs);
+        Self {
+            exist: guards.iter().any(MethodGuard::is_protected),
+            programs: guards.iter().map(MethodGuard::program).cloned().collect(),
+            folded: are_mixed.then(|| Box::new(Folded::new(methods, guards))),
+        }
+    }
+
+    /// Whether a backend of this deployment may have handlers of another deployment.
+    pub(crate) fn may_reach(&self, other: &Self) -> bool {
+        !(1..=MAX_PROGRAM_PAIRS).contains(&(self.programs.len() * other.programs.len()))
+            || self.programs.iter().any(|own| other.programs.iter().any(|it| own.may_serve(it)))
     }
 }
 
 impl Folded {
-    fn new(methods: &[Arc<CompiledMethod>]) -> Self {
-        let mut folded = Self::default();
+    fn new(methods: &[Arc<CompiledMethod>], guards: Vec<MethodGuard>) -> Self {
+        let mut folded = Self {
+            default_route: methods.iter().find(|it| it.is_default_route()).cloned(),
+            guards: methods.iter().map(|it| it.number).zip(guards).collect(),
+            ..Self::default()
+        };
         // Of two paths that differ only in case, the first is found.
         let mut methods = Vec::from_iter(methods.iter().filter(|it| !it.is_default_route()));
-        methods.sort_by_key(|method| !method.is_protected());
+        methods.sort_by_key(|method| !folded.guard(method).is_protected());
         for method in methods {
             let path = &method.resource_path;
             let is_literal = |part: &&str| !PathPart::parse(part).is_variable();
@@ -59,63 +83,50 @@ impl Folded {
         folded
     }
 
-    /// The method for a reading of a path, unless it is `chosen` in another case. An API that
-    /// declares both has a backend that tells them apart.
-    pub(crate) fn find(
+    /// The guard of a method that routing has found in this deployment.
+    pub(crate) fn guard(&self, method: &CompiledMethod) -> &MethodGuard {
+        &self.guards[&method.number]
+    }
+
+    /// Whether the requests of a method could get around the checks of any other.
+    pub(crate) fn bypasses_any(&self, chosen: &CompiledMethod) -> bool {
+        let own = self.guard(chosen);
+        self.guards.values().any(|other| own.bypasses(other))
+    }
+
+    /// The guards that a request for `chosen` gets around if its backend reads this path and verb.
+    /// `exact` is the method to which the gateway would route them.
+    pub(crate) fn bypassed(
         &self,
+        chosen: &CompiledMethod,
+        exact: Option<&CompiledMethod>,
         path: &str,
         verb: &str,
-        chosen: &CompiledMethod,
-    ) -> Option<&CompiledMethod> {
+    ) -> [Option<&MethodGuard>; 2] {
+        let own = self.guard(chosen);
         let path = path.to_lowercase();
         // Only HTTP APIs tell a path with a trailing slash from one without.
         let path = path.strip_suffix('/').filter(|_| chosen.route.is_none()).unwrap_or(&path);
-        let found = self.routers.iter().find_map(|it| it.find_exactly(path, verb))?.method;
-        let (own, other) = (&chosen.resource_path, &found.resource_path);
-        (own == other || !own.eq_ignore_ascii_case(other)).then_some(&**found)
+        let find = |is_known: &dyn Fn(&Arc<CompiledMethod>) -> bool| {
+            self.routers.iter().find_map(|it| Some(it.find_among(path, verb, is_known)?.method))
+        };
+        // An API that declares a path in two cases has a backend that tells them apart.
+        let any_case = find(&|_| true).map(Arc::as_ref).filter(|found| {
+            let other = &found.resource_path;
+            chosen.resource_path == *other || !chosen.resource_path.eq_ignore_ascii_case(other)
+        });
+        [exact, any_case].map(|found| {
+            let other = Some(self.guard(found?)).filter(|it| !own.covers(it))?;
+            if own.may_reach(other) {
+                return Some(other);
+            }
+            // The backend lacks that method's handler, so a less specific one gets the request.
+            let next = find(&|it| own.may_reach(self.guard(it))).or(self.default_route.as_ref())?;
+            Some(self.guard(next)).filter(|it| own.bypasses(it))
+        })
     }
 }
 
 fn fold(path: &str) -> String {
     path::decoded(path).to_lowercase()
-}
-
-impl CompiledMethod {
-    fn is_protected(&self) -> bool {
-        self.authorization != AuthorizationType::None
-            || self.api_key_required
-            || !self.models.is_empty()
-    }
-
-    /// Whether it checks all that `other` checks: the caller, the API key and the body.
-    fn covers(&self, other: &Self) -> bool {
-        let authorizer = |method: &Self| method.authorizer.as_ref().map(Arc::as_ptr);
-        // A token needs only one of a method's scopes.
-        let has_scopes = other.scopes.is_empty()
-            || (!self.scopes.is_empty() && self.scopes.iter().all(|it| other.scopes.contains(it)));
-        let has_caller = other.authorization == AuthorizationType::None
-            || (self.authorization == other.authorization
-                && authorizer(self) == authorizer(other)
-                && has_scopes);
-        let schema = |method: &Self, kind: &str| {
-            method.model(Some(kind)).map(|model| model.as_ref().ok().map(Arc::as_ptr))
-        };
-        has_caller
-            && (self.api_key_required || !other.api_key_required)
-            && other.models.iter().all(|(kind, _)| schema(self, kind) == schema(other, kind))
-    }
-
-    /// Whether a backend could prefer the `GET` handler of `other` to this method's for `HEAD`.
-    pub(crate) fn leaves_head_to(&self, other: &Self) -> bool {
-        let literals = |method: &Self| {
-            let parts = method.resource_path.split('/').filter(|_| !method.is_default_route());
-            parts.filter(|part| !part.is_empty() && !PathPart::parse(part).is_variable()).count()
-        };
-        self.verb != Verb::Head || literals(other) > literals(self)
-    }
-
-    /// Whether its requests could reach the handler of `other` without that method's checks.
-    pub(crate) fn bypasses(&self, other: &Self) -> bool {
-        !self.covers(other) && !matches!(self.integration, CompiledIntegration::Mock(_))
-    }
 }

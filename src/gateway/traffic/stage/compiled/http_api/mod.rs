@@ -13,6 +13,7 @@ use super::integration::CompiledIntegration;
 use super::method::{CompiledMethod, Shared, StageSettings};
 use super::routes::{model_text, required, target_of};
 use crate::stage::router::{Found, Router};
+use turnpike_mapping::guards::MethodGuard;
 use turnpike_mapping::path;
 use turnpike_model::http::{Route, RouteKey, Snapshot, SnapshotRoute};
 use turnpike_model::id::ResourceId;
@@ -58,7 +59,7 @@ impl HttpApi {
                 RouteKey::Path(verb, path) => api.full.insert(&pattern(path), verb, method),
             }
         }
-        (api, Guards::new(&all))
+        (api, Guards::new(&all, MethodGuard::of_routes(snapshot, variables)))
     }
 
     /// All routes.

@@ -1,0 +1,186 @@
+//! Decides whether the requests of one method could get around the checks of another
+//! (docs/security.md#ambiguous-requests). The data plane and the upgrade check share this decision.
+
+mod handler;
+
+use std::collections::HashMap;
+
+use turnpike_model::http::{self, Protocol, RouteKey};
+use turnpike_model::rest::{self, AuthorizationType, PathPart, Strings, Verb};
+
+use handler::CalledHandler;
+pub use handler::CalledProgram;
+
+/// What a method or a route checks, and which handler it protects.
+pub struct MethodGuard {
+    verb: Verb,
+    /// The resource's path, or `$default`.
+    path: String,
+    authorization: AuthorizationType,
+    authorizer: Option<String>,
+    scopes: Vec<String>,
+    needs_key: bool,
+    /// The names of the models that bodies must match, by lowercase content type.
+    models: Strings,
+    handler: CalledHandler,
+}
+
+impl MethodGuard {
+    /// The guards of a REST API's methods, in the snapshot's order.
+    pub fn of_methods(snapshot: &rest::Snapshot, variables: &Strings) -> Vec<Self> {
+        let mut all = Vec::new();
+        for rest::SnapshotResource { path, methods, .. } in &snapshot.resources {
+            for method in methods {
+                let checks_body = snapshot.request_validators.iter().any(|validator| {
+                    validator.validate_body
+                        && method.request_validator_id.as_deref() == Some(validator.id.as_str())
+                });
+                all.push(Self {
+                    verb: method.verb,
+                    path: path.clone(),
+                    authorization: method.authorization_type,
+                    authorizer: method.authorizer_id.clone(),
+                    scopes: method.authorization_scopes.clone(),
+                    needs_key: method.api_key_required,
+                    models: by_lowercase(checks_body.then_some(&method.request_models)),
+                    handler: method.integration.as_ref().map_or(CalledHandler::NONE, |it| {
+                        CalledHandler::of_method(it, variables, is_greedy(path))
+                    }),
+                });
+            }
+        }
+        all
+    }
+
+    /// The guards of an HTTP API's routes that have an integration, in the snapshot's order.
+    pub fn of_routes(snapshot: &http::Snapshot, variables: &Strings) -> Vec<Self> {
+        if snapshot.api.protocol != Protocol::Http {
+            return Vec::new();
+        }
+        let integrations: HashMap<_, _> =
+            snapshot.integrations.iter().map(|it| (&it.integration.id, &it.integration)).collect();
+        let guard = |route: &http::Route| {
+            let (verb, path) = match RouteKey::parse(&route.key)? {
+                RouteKey::Default => (Verb::Any, http::DEFAULT),
+                RouteKey::Path(verb, path) => (verb, path),
+            };
+            let integration = integrations.get(route.target.as_ref()?)?;
+            Some(Self {
+                verb,
+                path: path.to_owned(),
+                authorization: route.authorization.as_rest(),
+                authorizer: route.authorizer.as_ref().map(ToString::to_string),
+                scopes: route.authorization_scopes.clone(),
+                needs_key: route.api_key_required,
+                models: by_lowercase(route.request_models.as_ref()),
+                handler: CalledHandler::of_route(route, integration, variables, is_greedy(path)),
+            })
+        };
+        snapshot.routes.iter().filter_map(|it| guard(&it.route)).collect()
+    }
+
+    /// The method's name, such as `GET /pets`.
+    pub fn name(&self) -> String {
+        match self.path.as_str() {
+            http::DEFAULT => self.path.clone(),
+            path => format!("{} {path}", self.verb),
+        }
+    }
+
+    /// The program that the method calls.
+    pub fn program(&self) -> &CalledProgram {
+        &self.handler.program
+    }
+
+    /// Whether the method checks anything.
+    pub fn is_protected(&self) -> bool {
+        self.authorization != AuthorizationType::None || self.needs_key || !self.models.is_empty()
+    }
+
+    /// Whether the method checks all that `other` checks: the caller, the API key and the body.
+    pub fn covers(&self, other: &Self) -> bool {
+        // A token needs only one of a method's scopes.
+        let has_scopes = other.scopes.is_empty()
+            || (!self.scopes.is_empty() && self.scopes.iter().all(|it| other.scopes.contains(it)));
+        let has_caller = other.authorization == AuthorizationType::None
+            || (self.authorization == other.authorization
+                && self.authorizer == other.authorizer
+                && has_scopes);
+        let model = |kind: &str| self.models.get(kind).or_else(|| self.models.get(http::DEFAULT));
+        has_caller
+            && (self.needs_key || !other.needs_key)
+            && other.models.iter().all(|(kind, name)| model(kind) == Some(name))
+    }
+
+    /// Whether the method's requests could reach the handler of `other`. A mock has no handler, but
+    /// beside a greedy method it may hide one of that method's backend.
+    pub fn may_reach(&self, other: &Self) -> bool {
+        self.handler.may_reach(&other.handler)
+            && (*other.program() != CalledProgram::Mock || is_greedy(&self.path))
+    }
+
+    /// Whether the method's requests could reach the handler of `other` without that method's checks.
+    pub fn bypasses(&self, other: &Self) -> bool {
+        !self.covers(other) && self.may_reach(other)
+    }
+
+    /// Whether a backend could prefer the `GET` handler of `other` to this method's for `HEAD`.
+    pub fn leaves_head_to(&self, other: &Self) -> bool {
+        let literals = |guard: &Self| guard.parts().filter(|it| !it.is_variable()).count();
+        self.verb != Verb::Head || literals(other) > literals(self)
+    }
+
+    fn parts(&self) -> impl Iterator<Item = PathPart<'_>> {
+        let path = if self.path == http::DEFAULT { "{default+}" } else { &self.path };
+        path.split('/').filter(|part| !part.is_empty()).map(PathPart::parse)
+    }
+
+    /// Whether an ordinary request for this method can have a reading that selects `other`.
+    fn overlaps(&self, other: &Self) -> bool {
+        let shares_verb = match (self.verb, other.verb) {
+            (Verb::Any, Verb::Get) if self.path == other.path => return true,
+            (Verb::Any, _) | (_, Verb::Any) => true,
+            (Verb::Head, Verb::Get) => self.leaves_head_to(other),
+            (own, others) => own == others,
+        };
+        if !shares_verb || self.path == other.path {
+            return false;
+        }
+        for parts in self.parts().zip(other.parts()) {
+            match parts {
+                (PathPart::Literal(own), PathPart::Literal(others)) => {
+                    if !own.eq_ignore_ascii_case(others) {
+                        return false;
+                    }
+                }
+                // This method has precedence, unless an escaped slash adds a segment.
+                (PathPart::Literal(_), _) => {
+                    return self.parts().any(|it| matches!(it, PathPart::Variable(_)));
+                }
+                _ => return true,
+            }
+        }
+        false
+    }
+}
+
+/// The names of a method whose ordinary requests can be rejected as ambiguous, and of the better
+/// protected method that causes this.
+pub fn ambiguous_pair(guards: &[MethodGuard]) -> Option<[String; 2]> {
+    guards.iter().filter(|it| it.is_protected()).find_map(|protected| {
+        let weaker = guards.iter().find(|it| it.bypasses(protected) && it.overlaps(protected))?;
+        Some([weaker.name(), protected.name()])
+    })
+}
+
+fn is_greedy(path: &str) -> bool {
+    path == http::DEFAULT || path.ends_with("+}")
+}
+
+fn by_lowercase(models: Option<&Strings>) -> Strings {
+    let models = models.into_iter().flatten();
+    models.map(|(kind, name)| (kind.to_ascii_lowercase(), name.clone())).collect()
+}
+
+#[cfg(test)]
+mod tests;
