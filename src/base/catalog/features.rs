@@ -68,6 +68,7 @@ features! {
         WEBHOOK_EVENTS = "a webhook's list of events",
     }
     5 {
+        BEHAVIOR_0_5 = "the behavior version 0.5",
         LITERAL_PATHS = "the tag turnpike:paths",
         STREAM_LIFETIMES = "the tag turnpike:max-stream-seconds",
     }
