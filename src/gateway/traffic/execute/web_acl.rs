@@ -89,7 +89,8 @@ async fn go_on(
     outcome.note(|details| details.web_acl_latency += started.elapsed());
     if inspection.is_interrupted() {
         return Err(Refusal::busy(
-            "the web ACL took too long for the request; simplify its patterns",
+            "the web ACL took too long for the request; simplify its patterns, unless the log \
+             shows that a detector has panicked",
         ));
     }
     inspection.extend(None);
