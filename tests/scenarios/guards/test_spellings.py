@@ -270,9 +270,8 @@ def rejected(one, ask2, place, spellings):
 
 
 def is_guarded_as_sent(path):
-    """Whether a guard may apply by AWS's matching, which ignores outer slashes."""
-    path = "/" + path.lstrip("/")
-    return path.removesuffix("/") in GUARDED or path.startswith("/vault/")
+    """Whether a guard may apply by AWS's matching, in which a policy's `*` spans segments."""
+    return path.removesuffix("/").endswith(GUARDED) or "/vault/" in path
 
 
 @pytest.mark.parametrize("guard", [by_methods, by_denial, by_default_route, by_web_acl])
