@@ -27,6 +27,7 @@ fn check(input: &[u8]) {
     for name in ["xss", "sql", "sql-extended", "sql-loose"] {
         Version::numbered(Version::LATEST).signature(name).matches(&values, &effort);
     }
+    assert!(!effort.is_interrupted(), "a detector has panicked");
 }
 
 #[test]

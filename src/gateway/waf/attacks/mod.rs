@@ -2,7 +2,7 @@
 //!
 //! `values` splits a part of a request into the values that a backend would read. Each value is then
 //! compared with signatures, which `version-*.toml` defines. All work is linear in the input.
-//! All versions share this code, so a change that alters a result must apply only to a new version.
+//! All versions share this code, so a change that blocks more requests must apply only to a new version.
 
 mod formats;
 mod html;

@@ -70,16 +70,22 @@ impl Signature {
     }
 
     pub(crate) fn matches(&self, values: &Values, effort: &Effort) -> bool {
-        values.iter().take_while(|_| !effort.is_interrupted()).any(|it| self.is_in(it, effort))
+        values
+            .iter()
+            .take_while(|_| !effort.is_interrupted())
+            .any(|it| effort.contain(|| self.is_in(it, effort)))
     }
 
     fn is_in(&self, value: &[u8], effort: &Effort) -> bool {
+        #[cfg(test)]
+        assert_ne!(value, b"a value that panics");
         let Self { text, sql, markup, tokenize, harmless } = self;
         text.find(value, effort)
             || sql.find(value, effort)
             || (!sql.sources.is_empty()
                 && sql::without_comments(value).is_some_and(|it| sql.find(&it, effort)))
             || (tokenize.find(value, effort)
+                && (harmless.sources.is_empty() || !sql::is_list(value))
                 && sql::any_injection(value, effort, |shape| !harmless.find(shape, effort)))
             || (!markup.sources.is_empty()
                 && html::any_token(value, effort, |token| markup.find(token, effort)))

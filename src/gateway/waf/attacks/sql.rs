@@ -45,6 +45,15 @@ pub(super) fn any_injection(value: &[u8], effort: &Effort, test: impl Fn(&[u8]) 
     })
 }
 
+/// Whether a value is a list of IDs such as `4711||4712||4713`, which the tokenizer reads as a
+/// condition. Its items have no spaces, quotes, comparisons, calls or comments.
+pub(super) fn is_list(value: &[u8]) -> bool {
+    let is_of_id = |byte: &u8| byte.is_ascii_alphanumeric() || b"_-.,:".contains(byte);
+    value.contains(&b'|')
+        && memmem::find(value, b"--").is_none()
+        && value.split(|byte| *byte == b'|').all(|item| item.trim_ascii().iter().all(is_of_id))
+}
+
 /// Removes the middle of each long word.
 pub(super) fn with_short_words(value: &[u8]) -> Vec<u8> {
     let mut short = Vec::with_capacity(value.len());

@@ -1,6 +1,7 @@
 //! Runs `cases.toml`, and checks the splitting of values.
 
 use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
 
 use siphasher::sip::SipHasher13;
 
@@ -100,4 +101,15 @@ fn the_faults_of_the_tokenizers_have_no_effect() {
     assert!(has("xss", &document(b"<x \xff oncopy=a()>")));
     assert_eq!(sql::with_short_words(&b"mod.".repeat(4000)).len(), 40);
     assert!(has("sql", &document(format!("{} or 1=1", "1".repeat(4000)).as_bytes())));
+}
+
+#[test]
+fn a_panic_interrupts_the_inspection_on_every_thread() {
+    let signature = Version::numbered(Version::LATEST).signature("sql");
+    for deadline in [None, Some(Instant::now() + Duration::from_secs(3600))] {
+        let effort = Effort::brief(deadline);
+        signature.matches(&document(b"a value that panics"), &effort);
+        // A later statement of the same rule must not resume the inspection.
+        assert!(!effort.spend(1) && effort.is_interrupted());
+    }
 }
