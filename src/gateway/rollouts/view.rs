@@ -43,10 +43,9 @@ pub fn shown(standing: &Standing) -> Value {
     json!({ "rollout": latest, "now": now, "earlier": rollouts.collect::<Vec<_>>(), "stage": stage })
 }
 
-/// What was counted of one side; latencies in milliseconds, if any was measured.
+/// What was counted of one side; latencies in milliseconds, or 0 if none was measured.
 fn side(figures: &SideFigures) -> Value {
-    let latencies = Some(&figures.latencies).filter(|it| it.total() > 0);
-    let latency = |q| latencies.map(|it| it.quantile(q).as_secs_f64() * 1e3);
+    let latency = |q| figures.latencies.quantile(q).as_secs_f64() * 1e3;
     json!({
         "requests": figures.requests,
         "serverErrors": figures.server_errors,
@@ -55,6 +54,7 @@ fn side(figures: &SideFigures) -> Value {
         "p50": latency(0.5),
         "p90": latency(0.9),
         "p99": latency(0.99),
+        "unmeasured": figures.latencies.total() == 0,
     })
 }
 

@@ -105,8 +105,9 @@ def test_requests_that_the_gateway_rejects_are_no_evidence(one, start, route):
         standing = stage.wait(lambda it: is_held(it) and strangers.seen[403] > 100)
     reason = "waiting for 10 successful responses from the canary's integrations: 0 so far"
     assert last(standing)["reason"] == standing["now"]["heldBy"] == reason
-    assert not standing["now"]["comparison"]["findings"]
-    assert standing["now"]["canary"]["p99"] is None
+    canary, findings = standing["now"]["canary"], standing["now"]["comparison"]["findings"]
+    assert findings and all(it["unmeasured"] for it in [canary, *findings])
+    assert [canary[name] for name in ("p50", "p90", "p99")] == [0, 0, 0]
 
 
 def test_a_failure_that_a_gateway_response_reports_as_200_is_a_failure(one, start):

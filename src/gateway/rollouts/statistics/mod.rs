@@ -44,7 +44,7 @@ pub struct Step {
 pub struct Decision {
     /// Worse if it is worse by any criterion; not worse if it is by none and all have enough.
     pub verdict: Verdict,
-    /// One for each criterion that was measured in the current step.
+    /// One for each criterion.
     pub findings: Vec<Finding>,
     /// The comparisons of single routes that are above their tolerance, worst first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -104,7 +104,8 @@ impl Decision {
 
     /// The findings that decide the verdict, as sentences.
     pub(crate) fn reasons(&self) -> Vec<String> {
-        let of_stage = self.findings.iter().filter(|one| one.verdict == self.verdict);
+        let of_stage =
+            self.findings.iter().filter(|it| it.verdict == self.verdict && !it.unmeasured);
         let of_routes = self.blamed().into_iter().map(ToString::to_string);
         of_routes.chain(of_stage.map(ToString::to_string)).collect()
     }
@@ -130,12 +131,15 @@ pub struct Finding {
     pub evidence_needed: f64,
     /// Requests that the canary has answered in the current step.
     pub requests: u64,
+    /// Whether the current step has nothing to compare, so that the values mean nothing.
+    #[serde(default)]
+    pub unmeasured: bool,
 }
 
 /// Decides on the figures of all steps so far, the current one last. The order of the steps
 /// matters, and the figures of a step may grow between two calls.
 pub fn decide(criteria: &Criteria, steps: &[Step]) -> Decision {
-    let mut findings: Vec<Finding> = criteria
+    let findings: Vec<Finding> = criteria
         .chosen()
         .map(|(criterion, tolerance)| {
             let needed = criteria.evidence_needed(criterion);
@@ -146,10 +150,6 @@ pub fn decide(criteria: &Criteria, steps: &[Step]) -> Decision {
     let without_criteria =
         if requests >= criteria.min_requests { Verdict::NotWorse } else { Verdict::NotEnoughYet };
     let verdict = findings.iter().map(|finding| finding.verdict).max().unwrap_or(without_criteria);
-    findings.retain(|finding| {
-        let current = steps.last().map(|step| finding.criterion.sample(&step.base, &step.canary));
-        finding.verdict == Verdict::Worse || !Comparison::of(current.as_slice()).is_empty()
-    });
     Decision { findings, ..Decision::of(verdict) }
 }
 
@@ -194,6 +194,7 @@ fn find(
         evidence: odds,
         evidence_needed,
         requests,
+        unmeasured: verdict != Verdict::Worse && Comparison::of(&samples[current..]).is_empty(),
     }
 }
 

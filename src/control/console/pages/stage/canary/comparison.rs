@@ -78,7 +78,7 @@ pub(super) fn criteria(visit: &Visit, plan: &Value, comparison: &Value) -> Optio
     };
     let routes = comparison.list("routes").iter();
     let routes = routes.map(|it| row(it, text::capitalized(it.str("cause")), it.str("unit")));
-    let stage = comparison.list("findings").iter().map(|it| {
+    let stage = measured(comparison).map(|it| {
         match CRITERIA.iter().find(|(name, ..)| it["criterion"] == *name) {
             Some((_, label, unit)) => row(it, (*label).to_owned(), unit),
             None => row(it, plan.text(&format!("watch/{}", it.at("criterion/counted"))), "%"),
@@ -107,7 +107,7 @@ pub(super) fn criteria(visit: &Visit, plan: &Value, comparison: &Value) -> Optio
 pub(super) fn routes(visit: &Visit, now: &Value) -> Markup {
     let comparison = &now["comparison"];
     let row = |(route, sides): (&str, &Value)| {
-        let findings = comparison.list("routes").iter().chain(comparison.list("findings"));
+        let findings = comparison.list("routes").iter().chain(measured(comparison));
         let findings: Vec<_> =
             findings.filter(|it| it["route"].as_str().unwrap_or(ALL_ROUTES) == route).collect();
         let worst = |settings: Option<&[&str]>| {
@@ -159,8 +159,14 @@ fn measure(side: &Value, member: &str) -> String {
         "requests" => text::figure(value),
         _ if requests == 0.0 || side[member].is_null() => String::new(),
         "serverErrors" | "clientErrors" => text::figure(100.0 * value / requests),
+        _ if side["unmeasured"] == true => String::new(),
         _ => text::figure(value),
     }
+}
+
+/// The findings for the whole stage that have measurements.
+fn measured(comparison: &Value) -> impl Iterator<Item = &Value> {
+    comparison.list("findings").iter().filter(|it| it["unmeasured"] != true)
 }
 
 /// The differences between the responses to mirrored requests.
