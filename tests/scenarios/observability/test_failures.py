@@ -160,8 +160,7 @@ def test_any_node_explains_a_failure_by_either_id(calling, tmp_path):
     api = deploy(calling[0], {"/today": forward(f"http://127.0.0.1:{free_port()}/")}, stage="live")
     calling[0].client().update_rest_api(restApiId=api, patchOperations=replace("/name", "weather"))
     url = calling[1].url(api, "live", "/today")
-    # An extended ID may contain a slash.
-    response = eventually(lambda: "/" in (it := fetch(url)).headers["x-amz-apigw-id"] and it)
+    response = fetch(url)
     request = response.headers["x-amzn-RequestId"]
     for node, shown in [(calling[1], request), (calling[2], response.headers["x-amz-apigw-id"])]:
         text = node.command("explain", shown).stdout

@@ -11,8 +11,6 @@ use std::ops::Deref;
 use std::rc::Rc;
 use std::time::Duration;
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD as BASE64;
 use http::Method;
 use uuid::Uuid;
 
@@ -123,12 +121,13 @@ impl Head {
 
     /// The extended request ID, fifteen characters and one `=` like AWS's.
     pub fn extended_id(&self) -> String {
-        BASE64.encode(self.extended)
+        self.http_id().map(char::from).iter().collect()
     }
 
-    /// The one ID that a request to an HTTP API has, in ASCII.
+    /// The extended request ID in ASCII. It is the only ID of a request to an HTTP API.
+    #[inline]
     pub(crate) fn http_id(&self) -> [u8; 16] {
-        short_id::text(self.extended, short_id::URL_SAFE)
+        short_id::text(self.extended)
     }
 
     /// Adds both IDs to the fields of a response.
@@ -137,7 +136,7 @@ impl Head {
         self.id.as_hyphenated().encode_lower(&mut id);
         headers.append_with(Known::RequestId, |value| value.extend_from_slice(&id));
         headers.append_with(Known::ExtendedRequestId, |value| {
-            value.extend_from_slice(&short_id::text(self.extended, short_id::BASE64));
+            value.extend_from_slice(&self.http_id());
         });
     }
 }
