@@ -169,6 +169,10 @@ impl Values {
         let mut headers = Headers::default();
         if proxy {
             headers.append_from(&request.headers, is_passed);
+            // A backend that trusts a mapped header must not get the caller's in another spelling.
+            for (name, _) in self.headers.by_text() {
+                headers.remove_lookalikes(name);
+            }
             forwarded(request, &mut headers);
         } else {
             headers.append(Known::Accept, FieldValue::JSON);
@@ -188,13 +192,7 @@ impl Values {
         headers.set(Known::ApiId, api);
         // The gateway's own, or made of the caller's header.
         headers.append(Known::TraceId, FieldValue::trusted(trace));
-        for (name, value) in self.headers.iter() {
-            // A backend that trusts a mapped header must not get the caller's in another spelling.
-            if proxy && let Ok(text) = str::from_utf8(name.as_bytes()) {
-                headers.remove_lookalikes(text);
-            }
-            headers.set(name, value);
-        }
+        self.add_headers_to(&mut headers);
         if !self.overridden.is_empty() {
             templates::override_headers(&mut headers, self.overridden);
         }

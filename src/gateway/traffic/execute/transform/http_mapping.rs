@@ -30,6 +30,16 @@ pub(crate) fn paths<T>(values: &[(T, Vec<Piece>)]) -> impl Iterator<Item = &Path
     })
 }
 
+/// Removes the caller's headers that a backend could take for one that a mapping replaces or removes.
+/// This step precedes the mappings, whose own results may resemble each other.
+pub(crate) fn remove_lookalikes(mappings: &Mappings, headers: &mut Headers) {
+    for (change, _) in &mappings.0 {
+        if let Change::Header(Action::Overwrite | Action::Remove, name) = change {
+            headers.remove_lookalikes(name);
+        }
+    }
+}
+
 /// What mappings change.
 #[derive(Default)]
 pub(crate) struct Changed<'a> {
@@ -57,9 +67,6 @@ impl Message<'_> {
                 Change::Path => changed.path = Some(value),
                 Change::Status => changed.status = Some(value),
                 Change::Header(action, name) => {
-                    if *action != Action::Append {
-                        changed.headers.remove_lookalikes(name);
-                    }
                     let name = Name::given(name.as_bytes()).map_err(Refusal::configuration)?;
                     if *action != Action::Append || name.is(Known::Host) {
                         changed.headers.remove(&name);

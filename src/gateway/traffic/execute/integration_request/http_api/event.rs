@@ -15,7 +15,7 @@ use crate::execute::integration_request::event::{ClientCert, Identity, Reader};
 use crate::execute::offload;
 use crate::execute::state::Context;
 use crate::execute::transform::body_search;
-use crate::execute::transform::http_mapping::{Changed, Message, paths};
+use crate::execute::transform::http_mapping::{Changed, Message, paths, remove_lookalikes};
 use crate::message::Refusal;
 use crate::stage::{Mappings, Payload, media_type};
 use turnpike_http::{Body, FieldValue, Headers, Known};
@@ -47,7 +47,7 @@ impl Event<'_> {
     ) -> Result<String, Refusal> {
         let Self { context, path, payload, .. } = *self;
         let (headers, body) = (&context.head().headers, &Body::Whole(bytes.clone()));
-        let mut request = self.request(bytes.len() as u64);
+        let mut request = self.request(bytes.len() as u64, Some(mappings));
         let mut apply = || Message { context, path, headers, body }.apply(mappings, &mut request);
         match body_search::is_long(body) {
             true => body_search::with_paths(body, paths(&mappings.0), context, apply).await?,
@@ -73,7 +73,7 @@ impl Event<'_> {
     pub(crate) fn of_authorizer(&self, arn: &str, identity: &authorizer::Identity) -> String {
         let length =
             self.context.head().headers.last(Known::ContentLength).and_then(FieldValue::number);
-        let mut event = self.described(&self.request(length.unwrap_or(0)));
+        let mut event = self.described(&self.request(length.unwrap_or(0), None));
         let shown =
             |value: &str| if self.reader == Reader::Log { mask(value) } else { value.to_owned() };
         let identity: Vec<String> = identity.values().map(shown).collect();
@@ -95,10 +95,13 @@ impl Event<'_> {
     }
 
     /// Headers and query before they are mapped.
-    fn request(&self, length: u64) -> Changed<'_> {
+    fn request(&self, length: u64, mappings: Option<&Mappings>) -> Changed<'_> {
         let head = self.context.head();
         let mut headers = Headers::default();
         headers.append_from(&head.headers, |name| !is_of_hop(name) && !is_replaced(name));
+        if let Some(mappings) = mappings {
+            remove_lookalikes(mappings, &mut headers);
+        }
         headers.append_text(Known::ContentLength, &length.to_string());
         headers.append_text(Known::TraceId, self.trace);
         self.context.pass_trace_on(&mut headers);

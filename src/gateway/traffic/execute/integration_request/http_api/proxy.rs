@@ -15,7 +15,7 @@ use crate::execute::state::{Context, Routed};
 use crate::execute::transform::body_search;
 use crate::execute::transform::http_mapping::{self, Changed, Message};
 use crate::message::{Head, Peer, Refusal};
-use crate::stage::{CompiledHttp, HttpTarget, TargetKind};
+use crate::stage::{CompiledHttp, HttpTarget, Mappings, TargetKind};
 use turnpike_http::client::{Origin, http1};
 use turnpike_http::{Body, FieldValue, Headers, Known};
 use turnpike_mapping::path;
@@ -34,7 +34,7 @@ pub(in crate::execute) async fn called(
         body = Body::Whole(backends.request_body(body, context.head()).await?);
     }
     let request = context.head();
-    let mut headers = headers(request, trace);
+    let mut headers = headers(request, &integration.request, trace);
     let (origin, mut target, query) = match &integration.kind {
         TargetKind::Private(private) => {
             let server = match backends.balancers.listener(private.arn()) {
@@ -121,13 +121,14 @@ fn filled_in(uri: &Uri, context: &Context) -> String {
     [start.render(value), query].join("?")
 }
 
-fn headers(request: &Head, trace: &str) -> Headers {
+fn headers(request: &Head, mappings: &Mappings, trace: &str) -> Headers {
     let mut headers = Headers::default();
     headers.append_from(&request.headers, |name| {
         !is_of_hop(name)
             && !is_replaced(name)
             && !matches!(name.known(), Some(Known::Host | Known::Forwarded))
     });
+    http_mapping::remove_lookalikes(mappings, &mut headers);
     headers.append_with(Known::Forwarded, |chain| write_forwarded(request, chain));
     headers.append(Known::Via, FieldValue::trusted("HTTP/1.1 AmazonAPIGateway"));
     headers.append_text(Known::TraceId, trace);
