@@ -9,6 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::StatusCode;
 use metrics::Counter;
+use tokio::time::Instant;
 
 use super::coalescing_cache::{CoalescingCache, Key, Weighed, cache_key};
 use super::throttle::{MethodSettings, setting};
@@ -40,11 +41,27 @@ pub struct CachedResponse {
     pub headers: Headers,
     /// Its body.
     pub body: Bytes,
+    /// The requests that the response fits.
+    pub variant: Variant,
+    /// When the response was stored.
+    pub stored: Instant,
+}
+
+/// The values outside the cache key that selected a response.
+#[derive(Debug)]
+pub struct Variant {
+    /// Where a request has the values.
+    pub sources: Vec<Source>,
+    /// The values of the request that got the response, in the same order.
+    pub values: Vec<String>,
+    /// Whether the response answers a precondition or a range, as 304 and 206 do.
+    pub is_conditional: bool,
 }
 
 impl Weighed for CachedResponse {
     fn weight(&self) -> u64 {
-        (self.headers.wire_size() + self.body.len()) as u64
+        let values = self.variant.values.iter().map(|it| size_of::<(Source, String)>() + it.len());
+        (self.headers.wire_size() + self.body.len() + values.sum::<usize>()) as u64
     }
 }
 

@@ -192,6 +192,11 @@ impl<V: Weighed> CoalescingCache<V> {
         }
     }
 
+    /// Removes one value.
+    pub(crate) fn remove(&self, key: &str) {
+        self.entries.remove(key);
+    }
+
     /// Looks a value up without waiting.
     pub(crate) fn get(&self, key: &str) -> Option<Arc<V>> {
         let entry = self.entries.get(key)?;

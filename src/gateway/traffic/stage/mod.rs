@@ -33,7 +33,7 @@ use std::collections::HashMap;
 
 pub use actor::Observed;
 pub use bucket::Bucket;
-pub use cache::{CachePolicy, CachedResponse, MAX_CACHED_BODY};
+pub use cache::{CachePolicy, CachedResponse, MAX_CACHED_BODY, Variant};
 pub use canary::{Side, Split};
 pub use coalescing_cache::{CoalescingCache, Lookup, Reservation, Weighed, cache_key};
 pub use compiled::{

@@ -34,7 +34,8 @@ impl<'r> Sources<'r> {
         Self { body: Some(body), ..Self::new(context) }
     }
 
-    fn query(&self) -> &Query<'r> {
+    /// The parsed query.
+    pub(crate) fn query(&self) -> &Query<'r> {
         self.query.get_or_init(|| self.context.query())
     }
 

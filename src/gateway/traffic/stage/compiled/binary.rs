@@ -13,6 +13,11 @@ impl BinaryTypes {
         Self(usable.map(|pattern| pattern.to_ascii_lowercase()).collect())
     }
 
+    /// Whether some media types are binary and others are not.
+    pub(crate) fn is_selective(&self) -> bool {
+        !self.0.is_empty() && !self.0.iter().any(|pattern| pattern == "*/*")
+    }
+
     /// Whether a `Content-Type`, or the first entry of an `Accept`, is binary. A missing header
     /// counts as `application/json`.
     pub fn has(&self, header: Option<&str>) -> bool {

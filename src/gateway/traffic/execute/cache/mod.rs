@@ -1,23 +1,28 @@
 //! The stage's response cache, between method request and integration request.
 
+mod storage;
+mod variants;
+
 use std::sync::Arc;
+use std::time::Duration;
 
 use http::{HeaderValue, Method, StatusCode};
+use tokio::time::Instant;
 
 use super::access::{policy, resource_policy};
 use super::failures::broken;
 use super::monitoring::access_log::Ending;
 use super::monitoring::trial;
 use super::state::{Accepted, Context, Outcome, Routed};
-use super::transform::sources::Sources;
 use crate::authorizer::decide;
 use crate::message::Refusal;
 use crate::stage::{
-    CachePolicy, CachedResponse, CompiledIntegration, Lookup, MAX_CACHED_BODY, Side,
+    CachePolicy, CachedResponse, CompiledIntegration, Lookup, MAX_CACHED_BODY, Reservation, Side,
 };
-use turnpike_http::{Body, FieldValue, Known, MAX_UNCOUNTED, Reply, memory};
-use turnpike_mapping::parameters::Source;
+use storage::StorageRules;
+use turnpike_http::{Body, FieldValue, Known, MAX_UNCOUNTED, Name, Reply, memory};
 use turnpike_model::rest::UnauthorizedCacheControl;
+use turnpike_model::rest::behavior::Difference;
 
 /// Warning for callers who may not invalidate the cache, and whose `Cache-Control` was ignored.
 const IGNORED: HeaderValue = HeaderValue::from_static(
@@ -28,14 +33,26 @@ const IGNORED: HeaderValue = HeaderValue::from_static(
 const INVALIDATE: &str = "execute-api:InvalidateCache";
 
 /// The right to store a response.
-pub(super) type Reservation = crate::stage::Reservation<CachedResponse>;
+pub(super) struct CacheTicket {
+    reservation: Reservation<CachedResponse>,
+    /// The ordinary key, if it holds a response such as 304, which a complete response replaces.
+    preferred: Option<Reservation<CachedResponse>>,
+    /// The key that the caller has invalidated. Its entry ends even if no response replaces it.
+    invalidated: Option<Arc<str>>,
+}
+
+impl CacheTicket {
+    fn new(reservation: Reservation<CachedResponse>) -> Box<Self> {
+        Box::new(Self { reservation, preferred: None, invalidated: None })
+    }
+}
 
 /// Result of a cache look-up.
 pub(super) enum Found {
     /// A cached response.
     Answer(Reply),
     /// A miss: the request goes on, and its response may be cached.
-    Nothing(Accepted, Option<Reservation>),
+    Nothing(Accepted, Option<Box<CacheTicket>>),
 }
 
 /// Looks for a cached response. Source: docs/internals/aws/responses.md#caching.
@@ -47,7 +64,8 @@ pub(super) async fn look(accepted: Accepted, outcome: &mut Outcome) -> Result<Fo
     let is_call = context.grpc.is_some() && context.head().method == Method::POST;
     let is_stream = matches!(&accepted.routed.method.integration, CompiledIntegration::Http(http)
         if http.proxy && (outcome.is_handshake() || is_call && http.via.is_some()));
-    let Some(key) = key(policy, context).filter(|_| !outcome.is_copy && !is_stream) else {
+    let Some(key) = variants::key(policy, context).filter(|_| !outcome.is_copy && !is_stream)
+    else {
         return Ok(Found::Nothing(accepted, None));
     };
     let (key, is_sampled) = in_rollout(key, context);
@@ -57,55 +75,92 @@ pub(super) async fn look(accepted: Accepted, outcome: &mut Outcome) -> Result<Fo
             None => {
                 policy.misses.increment(1);
                 outcome.was_cached = Some(false);
-                let reservation = policy.cache.reserve(key);
+                let mut ticket = CacheTicket::new(policy.cache.reserve(Arc::clone(&key)));
+                ticket.invalidated = Some(key);
                 outcome.decided("cache", |_| {
                     "bypassed: the caller requested a fresh response".to_owned()
                 });
-                return Ok(Found::Nothing(accepted, Some(reservation)));
+                return Ok(Found::Nothing(accepted, Some(ticket)));
             }
             Some(UnauthorizedCacheControl::FailWith403) => return Err(unauthorized()),
             Some(UnauthorizedCacheControl::SucceedWithResponseHeader) => is_ignored = true,
             Some(UnauthorizedCacheControl::SucceedWithoutResponseHeader) => {}
         }
     }
-    let looked = if is_sampled {
-        if let Some((compared, entry)) = context.compared.as_ref().zip(policy.cache.get(&key)) {
-            compared.bypassed.get_or_init(|| entry);
-        }
-        Lookup::Miss(policy.cache.reserve(key))
-    } else {
-        policy.cache.look_up(key).await
-    };
+    let looked = Box::pin(find(policy, key, is_sampled, context)).await;
     if is_ignored {
         outcome.warning = Some(IGNORED);
     }
     match looked {
-        Lookup::Hit(entry) => {
+        Ok(entry) => {
             policy.hits.increment(1);
             outcome.was_cached = Some(true);
             outcome.decided("cache", |_| "hit: the endpoint was not called".to_owned());
-            Ok(Found::Answer(reply_of(&entry)))
+            Ok(Found::Answer(reply_of(&entry, outcome.context())))
         }
-        Lookup::Miss(reservation) => {
+        Err(ticket) => {
             policy.misses.increment(1);
             outcome.was_cached = Some(false);
             let decision =
                 if is_sampled { "bypassed: a rollout measures the request" } else { "miss" };
             outcome.decided("cache", |_| decision.to_owned());
-            // A bypassed entry stays as it is, because an error could replace it.
-            let compared = outcome.context().compared.as_ref();
-            let has_entry = compared.is_some_and(|it| it.bypassed.get().is_some());
-            Ok(Found::Nothing(accepted, (!has_entry).then_some(reservation)))
+            Ok(Found::Nothing(accepted, ticket))
         }
     }
 }
 
-fn reply_of(entry: &CachedResponse) -> Reply {
-    Reply {
-        status: entry.status,
-        headers: entry.headers.clone(),
-        body: Body::Whole(entry.body.clone()),
+/// Returns the entry that fits the request, or else the right to store one. A request that a rollout
+/// has sampled neither waits for an entry nor uses one.
+async fn find(
+    policy: &CachePolicy,
+    key: Arc<str>,
+    is_sampled: bool,
+    context: &Context,
+) -> Result<Arc<CachedResponse>, Option<Box<CacheTicket>>> {
+    let cache = &policy.cache;
+    let look_up = async |key: &Arc<str>| match cache.get(key) {
+        Some(entry) => Lookup::Hit(entry),
+        None if is_sampled => Lookup::Miss(cache.reserve(Arc::clone(key))),
+        None => cache.look_up(Arc::clone(key)).await,
+    };
+    let entry = match look_up(&key).await {
+        Lookup::Miss(reservation) => return Err(Some(CacheTicket::new(reservation))),
+        Lookup::Hit(first) if variants::fits(&first, context) => first,
+        Lookup::Hit(first) => {
+            let other = variants::other_key(&key, &first, context);
+            // An invalidation replaces only the first entry, so older variants must not be used.
+            let is_usable =
+                |it: &CachedResponse| it.stored >= first.stored && variants::fits(it, context);
+            if cache.get(&other).is_some_and(|it| !is_usable(&it)) {
+                cache.remove(&other);
+            }
+            let ticket = |reservation| {
+                let mut ticket = CacheTicket::new(reservation);
+                ticket.preferred = first.variant.is_conditional.then(|| cache.reserve(key));
+                Some(ticket)
+            };
+            match look_up(&other).await {
+                Lookup::Hit(entry) if is_usable(&entry) => entry,
+                Lookup::Hit(_) => return Err(ticket(cache.reserve(other))),
+                Lookup::Miss(reservation) => return Err(ticket(reservation)),
+            }
+        }
+    };
+    if let Some(compared) = context.compared.as_ref().filter(|_| is_sampled) {
+        // A bypassed entry stays as it is, because an error could replace it.
+        compared.bypassed.get_or_init(|| entry);
+        return Err(None);
     }
+    Ok(entry)
+}
+
+fn reply_of(entry: &CachedResponse, context: &Context) -> Reply {
+    let mut headers = entry.headers.clone();
+    if context.behavior().has(Difference::CacheDirectives) {
+        let age = storage::age(&headers).saturating_add(entry.stored.elapsed()).as_secs();
+        headers.set(Name::parsed(b"Age"), FieldValue::trusted(itoa::Buffer::new().format(age)));
+    }
+    Reply { status: entry.status, headers, body: Body::Whole(entry.body.clone()) }
 }
 
 /// Returns a request's key during a rollout, and whether the rollout measures the request.
@@ -128,7 +183,7 @@ pub(super) fn fall_back(result: &mut Result<Reply, Refusal>, outcome: &mut Outco
     };
     let status = result.as_ref().map_or_else(|refusal| refusal.status, |reply| reply.status);
     if status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS {
-        let cached = reply_of(entry);
+        let cached = reply_of(entry, outcome.context());
         let context = outcome.context();
         if let Some((compared, (trial, Side::Base))) =
             context.compared.as_ref().zip(trial::measuring(context))
@@ -143,60 +198,44 @@ pub(super) fn fall_back(result: &mut Result<Reply, Refusal>, outcome: &mut Outco
     }
 }
 
-/// The cache key of a request. HTTP APIs cache `GET` alone, by the whole query as well.
-fn key(policy: &CachePolicy, context: &Context) -> Option<Arc<str>> {
-    let (sources, head) = (Sources::new(context), context.head());
-    let values = policy.parameters.iter().map(|source| match source {
-        // A cookie that is not ASCII tells callers apart, too.
-        Source::HeaderAll(name) if context.kind.is_http() => head
-            .headers
-            .all(name)
-            .map(|value| value.as_bytes().escape_ascii().to_string() + "\n")
-            .collect(),
-        source => sources.text(source).unwrap_or_default(),
-    });
-    if !context.kind.is_http() {
-        return Some(policy.key(values));
-    }
-    (head.method == Method::GET)
-        .then(|| policy.key(values.chain(head.uri.query().map(str::to_owned))))
-}
-
-/// Whether an HTTP API's response is good for all requests with the same key.
-fn is_reusable(Reply { status, headers, .. }: &Reply, policy: &CachePolicy) -> bool {
-    let is_in_key = |name: &str| {
-        let is_it = |source: &Source| matches!(source, Source::HeaderAll(known) if known.eq_ignore_ascii_case(name.trim()));
-        policy.parameters.iter().any(is_it)
+/// How long a response may be reused. Returns `None` if it must not be stored.
+fn lifetime(reply: &Reply, policy: &CachePolicy, outcome: &Outcome) -> Option<Duration> {
+    let context = outcome.context();
+    let rules = StorageRules {
+        ttl: policy.ttl,
+        now: context.head().arrived,
+        is_http_api: context.kind.is_http(),
+        obeys_directives: context.behavior().has(Difference::CacheDirectives),
+        is_per_caller: !context.kind.is_http() && variants::is_per_caller(policy, context),
     };
-    *status == StatusCode::OK
-        && !headers.has("set-cookie")
-        && !["no-store", "no-cache", "private"]
-            .iter()
-            .any(|word| headers.lists(Known::CacheControl, word))
-        && headers
-            .all("vary")
-            .all(|names| names.text().is_some_and(|names| names.split(',').all(is_in_key)))
+    // A rollout does not see hits, so it would not notice that callers keep getting the failure.
+    let is_canary_error = reply.status.as_u16() >= 400
+        && matches!(trial::measuring(context), Some((_, Side::Canary)));
+    // A default integration response passes the backend's 401 on as 200.
+    let hides_rejection = outcome.integration_status.is_some_and(storage::is_about_the_caller)
+        && !outcome.has_matched_pattern;
+    let is_declined =
+        rules.obeys_directives && context.head().headers.lists(Known::CacheControl, "no-store");
+    if is_canary_error || hides_rejection || is_declined || context.forwarded_grpc().is_some() {
+        return None;
+    }
+    rules.lifetime(reply.status, &reply.headers)
 }
 
-/// Caches a response, unless it is too long.
+/// Caches a response, if it can be reused and is not too long.
 pub(super) async fn keep(
     reply: &mut Reply,
-    reservation: Reservation,
+    ticket: Box<CacheTicket>,
     outcome: &Outcome,
 ) -> Result<(), Refusal> {
     let policy: Option<&CachePolicy> =
         outcome.context().method().and_then(|method| method.staged.cache.as_ref());
     let Some(policy) = policy else { return Ok(()) };
-    let context = outcome.context();
-    if context.forwarded_grpc().is_some() || context.kind.is_http() && !is_reusable(reply, policy) {
-        return Ok(());
+    if let Some(key) = &ticket.invalidated {
+        policy.cache.remove(key);
     }
-    // A rollout does not see hits, so it would not notice that callers keep getting the failure.
-    if reply.status.as_u16() >= 400
-        && matches!(trial::measuring(outcome.context()), Some((_, Side::Canary)))
-    {
-        return Ok(());
-    }
+    let Some(ttl) = lifetime(reply, policy, outcome) else { return Ok(()) };
+    let Some(variant) = variants::of(reply, policy, outcome) else { return Ok(()) };
     // Without room to gather it, the response is streamed.
     let longest = reply.body.length().unwrap_or(MAX_CACHED_BODY).min(MAX_CACHED_BODY) as usize;
     let holder = outcome.context().head().holder();
@@ -210,8 +249,14 @@ pub(super) async fn keep(
         Body::Whole(bytes) if bytes.len() as u64 <= MAX_CACHED_BODY => bytes.to_vec().into(),
         Body::Whole(_) | Body::Stream { .. } => return Ok(()),
     };
-    let answer = CachedResponse { status: reply.status, headers: reply.headers.clone(), body };
-    reservation.insert(Arc::new(answer), policy.ttl);
+    let mut headers = reply.headers.clone();
+    headers.remove("set-cookie");
+    let stored = Instant::now();
+    let entry = Arc::new(CachedResponse { status: reply.status, headers, body, variant, stored });
+    if let Some(preferred) = ticket.preferred.filter(|_| !entry.variant.is_conditional) {
+        preferred.insert(Arc::clone(&entry), ttl);
+    }
+    ticket.reservation.insert(entry, ttl);
     Ok(())
 }
 

@@ -1,0 +1,143 @@
+//! Decides which requests a cached response fits (RFC 9111, section 4.1).
+//!
+//! The first response for a key is stored under that key, with the request values that selected it.
+//! A request with other values uses a key that also contains them.
+
+use std::sync::Arc;
+
+use http::{Method, StatusCode};
+
+use crate::execute::state::{Context, Outcome};
+use crate::execute::transform::sources::Sources;
+use crate::stage::{CachePolicy, CachedResponse, CompiledIntegration, Variant, cache_key};
+use turnpike_http::{Known, Reply};
+use turnpike_mapping::parameters::{Source, Target};
+
+/// The request headers that can cause the statuses 206, 304, 412 and 416.
+const CONDITIONS: [&str; 6] =
+    ["if-match", "if-modified-since", "if-none-match", "if-range", "if-unmodified-since", "range"];
+/// The request headers that identify a caller without an authorizer.
+const CREDENTIALS: [&str; 3] = ["authorization", "cookie", "x-api-key"];
+
+/// The cache key of a request. HTTP APIs cache `GET` alone, by the whole query as well.
+pub(super) fn key(policy: &CachePolicy, context: &Context) -> Option<Arc<str>> {
+    let (values, head) = (values(&policy.parameters, context), context.head());
+    if !context.kind.is_http() {
+        // An `ANY` method must not answer `GET` with its response to `HEAD` or `POST`.
+        let method = (head.method != Method::GET).then(|| head.method.to_string());
+        return Some(policy.key(values.chain(method)));
+    }
+    (head.method == Method::GET)
+        .then(|| policy.key(values.chain(head.uri.query().map(str::to_owned))))
+}
+
+/// A request's values for a key. Repeated and non-ASCII values count, because a backend sees them.
+fn values(sources: &[Source], context: &Context) -> impl Iterator<Item = String> {
+    let others = Sources::new(context);
+    sources.iter().map(move |source| match source {
+        Source::Header(name) | Source::HeaderAll(name) => {
+            let lines = context.head().headers.all(name);
+            lines.map(|line| line.as_bytes().escape_ascii().to_string() + "\n").collect()
+        }
+        Source::Query(name) | Source::QueryAll(name) => {
+            others.query().all(name).map(|it| it.escape_default().to_string() + "\n").collect()
+        }
+        source => others.text(source).unwrap_or_default(),
+    })
+}
+
+/// Whether a request has the values that selected a cached response.
+pub(super) fn fits(entry: &CachedResponse, context: &Context) -> bool {
+    let Variant { sources, values: stored, .. } = &entry.variant;
+    values(sources, context).zip(stored).all(|(value, stored)| value == *stored)
+}
+
+/// The key for a request that `first`, the response under its ordinary key, does not fit.
+pub(super) fn other_key(key: &str, first: &CachedResponse, context: &Context) -> Arc<str> {
+    cache_key(&format!("{key}\nvariant"), values(&first.variant.sources, context))
+}
+
+/// The request values that selected a response. Returns `None` if the cache cannot compare them.
+pub(super) fn of(reply: &Reply, policy: &CachePolicy, outcome: &Outcome) -> Option<Variant> {
+    let context = outcome.context();
+    let mut names = Vec::new();
+    for line in reply.headers.all("vary") {
+        names.extend(line.text()?.split(',').map(str::trim).filter(|name| !name.is_empty()));
+    }
+    let is_in_key = |name: &&str| policy.parameters.iter().any(|it| is_header(it, name));
+    if names.contains(&"*") || (context.kind.is_http() && !names.iter().all(is_in_key)) {
+        return None;
+    }
+    // Backends and mappings often leave these dependencies out of `Vary`.
+    if reply.headers.has(Known::ContentEncoding) {
+        names.push("accept-encoding");
+    }
+    if reply.headers.last_text("access-control-allow-origin").is_some_and(|it| it != "*") {
+        names.push("origin");
+    }
+    if converts_by_accept(context) {
+        names.push("accept");
+    }
+    // A mapping can turn the backend's 304 into a 200 without a body.
+    let statuses = [Some(reply.status), outcome.integration_status, outcome.function_status];
+    let is_conditional = statuses.into_iter().flatten().any(answers_condition);
+    if is_conditional {
+        if values(&sources_of(&CONDITIONS, context), context).all(|it| it.is_empty()) {
+            return None;
+        }
+        names.extend(CONDITIONS);
+    }
+    let sources = sources_of(&names, context);
+    let values = values(&sources, context).collect();
+    Some(Variant { sources, values, is_conditional })
+}
+
+/// Whether the owner has put a credential into the cache key, and the request has that credential.
+pub(super) fn is_per_caller(policy: &CachePolicy, context: &Context) -> bool {
+    let is_present = |wanted: &Source| {
+        let mut key = policy.parameters.iter().zip(values(&policy.parameters, context));
+        key.any(|(source, value)| match wanted {
+            _ if value.trim().is_empty() => false,
+            Source::Header(name) | Source::HeaderAll(name) => is_header(source, name),
+            _ => source == wanted,
+        })
+    };
+    if let Some(authorizer) = context.method().and_then(|method| method.authorizer.as_ref()) {
+        return !authorizer.sources.is_empty() && authorizer.sources.iter().all(is_present);
+    }
+    // Users of one application share its API key, so only the most specific credential counts.
+    let credential = CREDENTIALS.into_iter().find(|name| context.head().headers.has(*name));
+    credential.is_some_and(|name| is_present(&Source::Header(name.to_owned())))
+}
+
+/// Where the backend's headers of these names come from: the caller, a mapping or the gateway.
+fn sources_of(names: &[&str], context: &Context) -> Vec<Source> {
+    let is_named = |name: &str| names.iter().any(|it| it.eq_ignore_ascii_case(name));
+    let mappings = match context.method().map(|method| &method.integration) {
+        Some(CompiledIntegration::Http(http)) => &http.call.mapped[..],
+        Some(CompiledIntegration::Aws(service)) => &service.call.mapped[..],
+        _ => &[],
+    };
+    let mapped = mappings.iter().filter_map(|mapping| match &mapping.target {
+        Target::Header(name) if is_named(name) => Some(mapping.source.clone()),
+        _ => None,
+    });
+    let address = is_named("x-forwarded-for").then(|| Source::Context("identity.sourceIp".into()));
+    let sent = names.iter().map(|name| Source::HeaderAll((*name).to_owned()));
+    sent.chain(mapped).chain(address).collect()
+}
+
+/// Whether `Accept` decides between a binary body and its Base64 form.
+fn converts_by_accept(context: &Context) -> bool {
+    let integration = context.method().map(|method| &method.integration);
+    !matches!(integration, Some(CompiledIntegration::Http(http)) if http.proxy)
+        && context.deployed().is_some_and(|deployed| deployed.binary.is_selective())
+}
+
+fn answers_condition(status: StatusCode) -> bool {
+    matches!(status.as_u16(), 206 | 304 | 412 | 416)
+}
+
+fn is_header(source: &Source, name: &str) -> bool {
+    matches!(source, Source::Header(it) | Source::HeaderAll(it) if it.eq_ignore_ascii_case(name))
+}
