@@ -94,6 +94,16 @@ pub(crate) fn is_of_hop(name: &Name<'_>) -> bool {
     )
 }
 
+/// Tells caches that a response depends on a request header (RFC 9110, 12.5.5).
+pub(crate) fn vary_by(name: Known, response: &mut Headers) {
+    if !response.lists("vary", name.spelled()) && !response.lists("vary", "*") {
+        // Some clients read only one line, so the name joins the existing list.
+        let lines = response.all("vary").map(FieldValue::as_bytes);
+        let list = Vec::from_iter(lines.chain([name.spelled().as_bytes()])).join(&b", "[..]);
+        response.set(Name::parsed(b"Vary"), FieldValue::trusted(&list));
+    }
+}
+
 /// Whether the gateway sets a header in place of the caller's.
 #[inline]
 pub(crate) fn is_replaced(name: &Name<'_>) -> bool {

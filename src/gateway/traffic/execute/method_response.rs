@@ -3,13 +3,18 @@
 //! Source: the table of remapped headers in "Amazon API Gateway important notes", corrected by
 //! recordings (docs/internals/aws/responses.md#headers).
 
+use futures_util::stream;
+use http::{Method, StatusCode};
+
 use super::headers::is_of_hop;
 use super::monitoring::log_lines;
-use super::state::{Author, Mapped, Outcome};
-use turnpike_http::{FieldValue, Headers, Known, Reply};
+use super::state::{Author, Context, Mapped, Outcome};
+use turnpike_http::{Body, FieldValue, Headers, Known, Reply};
 
 /// What renamed headers begin with; their own names follow as they were spelled.
 const REMAPPED: &str = "x-amzn-Remapped-";
+/// Maximum number of names that are read in a `Connection` header. Each costs a pass over the headers.
+const MAX_CONNECTION_OPTIONS: usize = 16;
 
 /// Renames and drops headers as AWS does, and adds a content type if a mapping gave none.
 pub(super) fn finish(mapped: Mapped, outcome: &mut Outcome) -> Reply {
@@ -25,13 +30,54 @@ pub(super) fn finish(mapped: Mapped, outcome: &mut Outcome) -> Reply {
             }
         });
     }
-    // AWS sends a content type even without a body.
-    if mapped.author == Author::Mapping && !headers.has(Known::ContentType) {
+    if mapped.author == Author::Backend
+        && mapped.headers.all(Known::Connection).any(|it| it.as_bytes() != b"keep-alive")
+    {
+        remove_connection_options(&mapped.headers, &mut headers);
+    }
+    // AWS sends a content type even without a body. In a 304, it would replace the stored type.
+    if mapped.author == Author::Mapping
+        && !headers.has(Known::ContentType)
+        && mapped.status != StatusCode::NOT_MODIFIED
+    {
         headers.append(Known::ContentType, FieldValue::JSON);
     }
-    let reply = Reply { status: mapped.status, headers, body: mapped.body };
+    let mut reply = Reply { status: mapped.status, headers, body: mapped.body };
+    // The servers omit the bodies of 204 and 304, but a 205 has a length (RFC 9110, 15.3.6).
+    if reply.status == StatusCode::RESET_CONTENT {
+        reply.body = Body::Empty;
+    }
     log_lines::reply(outcome, &reply);
     reply
+}
+
+/// Removes the headers that the backend has declared to be about its connection (RFC 9110, 7.6.1).
+#[cold]
+fn remove_connection_options(received: &Headers, headers: &mut Headers) {
+    let lines = received.all(Known::Connection).filter_map(FieldValue::text);
+    for name in lines.flat_map(|line| line.split(',')).take(MAX_CONNECTION_OPTIONS) {
+        headers.remove(name.trim());
+    }
+}
+
+/// Gives a response to `HEAD` the length that its backend has stated for `GET`, or no length, instead
+/// of 0 (RFC 9110, 8.6). This step follows the cache, which stores only the header.
+#[inline]
+pub(super) fn declare_length(reply: &mut Reply, context: &Context) {
+    if context.head().method != Method::HEAD
+        || reply.body.length() != Some(0)
+        || matches!(reply.body, Body::Stream { .. })
+    {
+        return;
+    }
+    let length = reply.headers.last("x-amzn-remapped-content-length").and_then(FieldValue::number);
+    let is_proxy = context.method().is_some_and(|it| it.integration.responses().is_none());
+    if reply.allows_body()
+        && reply.status != StatusCode::RESET_CONTENT
+        && (length.is_some() || is_proxy)
+    {
+        reply.body = Body::Stream { length, bytes: Box::pin(stream::empty()) };
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]

@@ -261,6 +261,7 @@ impl Execute {
             }
             result?
         };
+        method_response::declare_length(&mut reply, outcome.context());
         if !outcome.is_copy {
             compression::deflate(&mut reply, outcome.context()).await?;
         }

@@ -7,17 +7,40 @@ use bytes::Bytes;
 use http::HeaderValue;
 
 use super::Received;
+use crate::execute::Backends;
 use crate::execute::memory::BodyMemory;
 use crate::execute::rendering::render;
 use crate::execute::state::{Context, Overrides};
 use crate::execute::transform::content::{self, Content};
-use crate::execute::transform::selecting;
+use crate::execute::transform::{compression, selecting};
 use crate::message::Refusal;
 use crate::stage::{CompiledResponse, accepted};
 use turnpike_http::{Headers, Known};
 use turnpike_mapping::template::Template;
 use turnpike_model::rest::ContentHandling;
 use turnpike_model::rest::behavior::Difference;
+
+/// Decompresses a body of a text type, which a conversion to UTF-8 would destroy. Returns whether the
+/// body has changed. Binary bodies stay compressed, as at AWS.
+pub(super) async fn decode(
+    received: &mut Received,
+    backends: &Backends,
+    context: &Context,
+) -> Result<bool, Refusal> {
+    let content_type = received.headers.last_text(Known::ContentType);
+    if context.kind.is_websocket()
+        || context.deployed().is_some_and(|it| it.binary.has(content_type))
+    {
+        return Ok(false);
+    }
+    let coding = received.headers.last_text(Known::ContentEncoding).unwrap_or_default();
+    let charge = backends.memory.charge(context.head());
+    let decoding =
+        compression::inflate_response(&received.body, coding, charge, backends.limits.answer);
+    let Some(plain) = decoding.await? else { return Ok(false) };
+    received.body = plain;
+    Ok(true)
+}
 
 /// Converts the body, and transforms it by the response's template if one applies. Adds the
 /// template's content type to the `mapped` headers, unless they have one.

@@ -11,6 +11,7 @@ use bytes::Bytes;
 use http::StatusCode;
 
 use super::Backends;
+use super::headers::vary_by;
 use super::monitoring::access_log;
 use super::offload;
 use super::state::{Answer, Answered, Author, Mapped, Outcome};
@@ -88,7 +89,9 @@ pub(super) async fn map(
     }
     let context = outcome.context();
     let body = backends.response_body(body, context.head()).await?;
-    let received = Received { status: own, headers, body };
+    let mut received = Received { status: own, headers, body };
+    let is_decoded = received.headers.has(Known::ContentEncoding)
+        && Box::pin(body::decode(&mut received, backends, context)).await?;
     let mut headers = header_mapping::map(response, &received, error.as_deref(), context).await?;
     let memory = &backends.memory;
     let body = body::map(response, received, &mut headers, memory, context, &mut overrides).await?;
@@ -98,17 +101,31 @@ pub(super) async fn map(
         templates::override_headers(&mut headers, overrides.of_response_headers());
         outcome.note(|details| details.overrides = Some(overrides));
     }
-    outcome.decided("integration response", |_| {
-        let chosen = match &response.selector {
-            Selector::Pattern(pattern) => pattern.as_str(),
-            Selector::Text(text) => text,
-            Selector::Default | Selector::Unusable { .. } => "the default response",
-        };
-        let passed_over = unusable(responses).map(|reason| format!(". {reason}"));
-        let (status, length) = (status.as_u16(), body.len());
-        format!("{chosen}, status {status}, {length} bytes{}", passed_over.unwrap_or_default())
-    });
+    if is_decoded {
+        headers.remove(Known::ContentEncoding);
+    }
+    if response.selection.is_none() && response.templates.len() > 1 {
+        vary_by(Known::Accept, &mut headers);
+    }
+    outcome.decided("integration response", |_| described(response, responses, status, &body));
     Ok(Mapped { status, headers, body: Body::Whole(body), author: Author::Mapping, is_bytes })
+}
+
+/// The chosen response in words, for the request trace.
+fn described(
+    response: &CompiledResponse,
+    responses: &[CompiledResponse],
+    status: StatusCode,
+    body: &[u8],
+) -> String {
+    let chosen = match &response.selector {
+        Selector::Pattern(pattern) => pattern.as_str(),
+        Selector::Text(text) => text,
+        Selector::Default | Selector::Unusable { .. } => "the default response",
+    };
+    let passed_over = unusable(responses).map(|reason| format!(". {reason}"));
+    let (status, length) = (status.as_u16(), body.len());
+    format!("{chosen}, status {status}, {length} bytes{}", passed_over.unwrap_or_default())
 }
 
 /// Separates the answers of proxy functions from those that the API maps.

@@ -184,7 +184,8 @@ impl ProxyAnswer {
                 headers.append(name, value);
             }
         }
-        if !headers.has(Known::ContentType) {
+        // The headers of a 304 replace those of the response that the caller has stored.
+        if !headers.has(Known::ContentType) && self.status() != StatusCode::NOT_MODIFIED {
             headers.append(Known::ContentType, content_type);
         }
         Ok(headers)

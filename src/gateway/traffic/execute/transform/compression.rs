@@ -11,15 +11,17 @@ use bytes::Bytes;
 use flate2::Compression;
 use flate2::write::{GzEncoder, MultiGzDecoder, ZlibDecoder, ZlibEncoder};
 use futures_util::{Stream, StreamExt, stream};
-use http::HeaderValue;
+use http::{HeaderValue, Method, StatusCode};
 
 use crate::authorizer::{hash, is_signed};
 use crate::execute::failures::broken;
+use crate::execute::headers::vary_by;
 use crate::execute::memory::{BodyMemory, exhausted, grow, reserve};
 use crate::execute::state::{Context, Located};
 use crate::message::Refusal;
 use turnpike_http::memory::{self, Charge};
-use turnpike_http::{Body, BodyError, ByteStream, Known, Reply};
+use turnpike_http::{Body, BodyError, ByteStream, FieldValue, Headers, Known, Reply};
+use turnpike_model::rest::behavior::Difference;
 
 /// Length of the pieces in which a body is compressed, in bytes. Other requests run between two
 /// pieces.
@@ -35,6 +37,8 @@ const ENCODER: usize = 384 * 1024;
 const DECODER: usize = 96 * 1024;
 /// The most bytes that one compressed byte can stand for.
 const MAX_RATIO: usize = 1032;
+/// Response headers that describe the exact bytes of the body, which compression would falsify.
+const OF_EXACT_BYTES: [&str; 3] = ["content-digest", "repr-digest", "digest"];
 
 /// A content coding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -90,6 +94,25 @@ pub(crate) async fn inflate(
     located.request.is_inflated = true;
     located.request.body = if body.is_empty() { Body::Empty } else { Body::Whole(body) };
     Ok(())
+}
+
+/// Decompresses a backend's response that mappings would read as text. Returns `None` if the body
+/// is not in a supported coding.
+pub(crate) async fn inflate_response(
+    body: &Bytes,
+    coding: &str,
+    charge: Charge,
+    limit: u64,
+) -> Result<Option<Bytes>, Refusal> {
+    let Some(coding) = Coding::named(coding).filter(|_| !body.is_empty()) else { return Ok(None) };
+    match Box::pin(Decoder::decompress((coding, limit), body.clone(), charge)).await {
+        Ok(plain) => Ok(Some(plain)),
+        Err(refusal) => match refusal.status {
+            StatusCode::UNSUPPORTED_MEDIA_TYPE => Ok(None),
+            StatusCode::PAYLOAD_TOO_LARGE => Err(broken(BodyError::TooLong { limit })),
+            _ => Err(refusal),
+        },
+    }
 }
 
 /// A buffer with a maximum length.
@@ -225,11 +248,34 @@ pub(crate) async fn deflate(reply: &mut Reply, context: &Context) -> Result<(), 
     let Some(minimum) = minimum.filter(|_| !streams && context.forwarded_grpc().is_none()) else {
         return Ok(());
     };
-    let coding = context.head().headers.last_text(Known::AcceptEncoding).and_then(preferred);
-    let Some(coding) = coding.filter(|_| !reply.headers.has(Known::ContentEncoding)) else {
+    if !may_transform(&reply.headers) {
+        return Ok(());
+    }
+    let request = context.head();
+    let weakens = context.behavior().has(Difference::WeakEtags);
+    // These responses describe a complete one, so they need its `Vary` and its `ETag`.
+    if matches!(reply.status, StatusCode::PARTIAL_CONTENT | StatusCode::NOT_MODIFIED) {
+        vary_by(Known::AcceptEncoding, &mut reply.headers);
+        let is_held = |tag: &String| weakens && request.headers.lists("if-none-match", tag);
+        if let Some(tag) = weak_etag(&reply.headers).filter(is_held) {
+            reply.headers.set(Known::Etag, FieldValue::trusted(&tag));
+        }
+        return Ok(());
+    }
+    if !reply.allows_body() || reply.body.length().is_some_and(|it| it < u64::from(minimum.max(1)))
+    {
+        return Ok(());
+    }
+    vary_by(Known::AcceptEncoding, &mut reply.headers);
+    let coding = request.headers.last_text(Known::AcceptEncoding).and_then(preferred);
+    let Some(coding) =
+        coding.filter(|_| !request.headers.lists(Known::CacheControl, "no-transform"))
+    else {
         return Ok(());
     };
-    reply.body = reply.body.take().gathered(u64::from(minimum)).await.map_err(broken)?;
+    if request.method != Method::HEAD {
+        reply.body = reply.body.take().gathered(u64::from(minimum)).await.map_err(broken)?;
+    }
     let is_long = match &reply.body {
         Body::Empty => false,
         Body::Whole(bytes) => !bytes.is_empty() && bytes.len() as u64 >= u64::from(minimum),
@@ -242,8 +288,27 @@ pub(crate) async fn deflate(reply: &mut Reply, context: &Context) -> Result<(), 
         reply.body = deflated(reply.body.take(), coding, charge);
         reply.headers.remove(Known::ContentLength);
         reply.headers.append(Known::ContentEncoding, coding.name());
+        if weakens {
+            // Ranges and strong tags refer to the backend's bytes (RFC 9110, 8.8.1 and 14.1.2).
+            reply.headers.remove("accept-ranges");
+            if let Some(tag) = weak_etag(&reply.headers) {
+                reply.headers.set(Known::Etag, FieldValue::trusted(&tag));
+            }
+        }
     }
     Ok(())
+}
+
+/// Whether a response's headers permit another content coding (RFC 9110, 7.7).
+fn may_transform(headers: &Headers) -> bool {
+    !headers.has(Known::ContentEncoding)
+        && !headers.lists(Known::CacheControl, "no-transform")
+        && !OF_EXACT_BYTES.iter().any(|name| headers.has(name))
+}
+
+/// The weak form of a response's `ETag`, if the tag is strong.
+fn weak_etag(headers: &Headers) -> Option<String> {
+    headers.last_text(Known::Etag).filter(|tag| tag.starts_with('"')).map(|tag| format!("W/{tag}"))
 }
 
 /// The coding that an `Accept-Encoding` prefers, if we have it. Of equals the first counts.

@@ -40,10 +40,11 @@ impl CompiledCors {
             }
         };
         let is_public = listed(&self.0.allow_origins).iter().any(|origin| origin == ANY);
-        if !is_public {
+        let origin = request.headers.last_text("origin");
+        // A response without CORS headers must not be reused for a request that needs them.
+        if !is_public || origin.is_none() {
             add("vary", "origin");
         }
-        let origin = request.headers.last_text("origin");
         let Some(origin) = origin.filter(|origin| self.allows_origin(origin)) else { return };
         if Self::is_preflight(request) {
             let Some((methods, headers)) = self.granted(request) else { return };
