@@ -57,6 +57,7 @@ fn rules_that_are_stricter_than_at_aws_are_found() {
         (body("CONTINUE"), action("Block")),
         (body("NO_MATCH"), action("Allow")),
     ]);
-    assert_eq!(path_rules(&acl), ["r0", "r2"]);
-    assert_eq!(oversize_body_rules(&acl), ["r4", "r6"]);
+    // The definition lists the rules in reverse order.
+    assert_eq!(path_rules(&acl), ["r2", "r0"]);
+    assert_eq!(oversize_body_rules(&acl), ["r6", "r4"]);
 }
