@@ -2,6 +2,7 @@
 
 use std::pin::Pin;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use futures_util::{Stream, StreamExt, stream};
@@ -11,6 +12,14 @@ pub type ByteStream = Pin<Box<dyn Stream<Item = Result<Bytes, BodyError>>>>;
 
 /// Maximum length of a body whose memory is not counted, in bytes. Most are shorter.
 pub const MAX_UNCOUNTED: usize = 64 * 1024;
+
+/// The rate at which an upload may go on for any time, in bytes per second.
+const MIN_RATE: u32 = 1024;
+
+/// The time that this many bytes of a body add to their sender's time limit.
+pub fn time_earned(bytes: usize) -> Duration {
+    Duration::from_secs(bytes as u64) / MIN_RATE
+}
 
 /// Why a body could not be read to its end.
 #[derive(Clone, Debug, thiserror::Error)]

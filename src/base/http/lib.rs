@@ -25,7 +25,7 @@ mod splice;
 mod uri;
 pub mod usage;
 
-pub use body::{Body, BodyError, ByteStream, MAX_UNCOUNTED};
+pub use body::{Body, BodyError, ByteStream, MAX_UNCOUNTED, time_earned};
 pub use headers::{AsFieldValue, FieldValue, Headers, Key, Known, Name, cookie};
 pub use presence::Presence;
 pub use reply::Reply;
