@@ -143,6 +143,11 @@ pub struct Options {
     pub local_authority: Option<PathBuf>,
     /// The origin that functions' presigned URLs name, if the node has an emulator.
     pub s3_url: Option<PublicUrl>,
+    /// Whether `CreateBucket` creates a bucket in the cluster although the node has an emulator.
+    pub keeps_buckets: bool,
+    /// Whether programs on this machine may use the emulator through the edge listener without
+    /// credentials.
+    pub shares_emulator: bool,
 }
 
 impl Default for Options {
@@ -160,6 +165,8 @@ impl Default for Options {
             websocket_resume: websocket::ResumeSettings::default(),
             local_authority: None,
             s3_url: None,
+            keeps_buckets: false,
+            shares_emulator: false,
         }
     }
 }

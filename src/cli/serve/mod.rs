@@ -222,6 +222,7 @@ impl Arguments {
         options.geo_database.clone_from(&self.geo_database);
         options.aws_rejections = self.aws_rejections;
         options.s3_url.clone_from(&self.s3_url);
+        options.keeps_buckets = self.keep_buckets;
         options.callers_memory = self.callers_mib.map(|mib| mib << 20);
         options.catalog_memory = self.catalog_mib.map(|mib| mib << 20);
         options.websocket_resume = self.websocket.resume();

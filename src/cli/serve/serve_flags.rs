@@ -73,6 +73,11 @@ pub(crate) struct Arguments {
     #[arg(long, help_heading = NODE, env = "TURNPIKE_S3_URL", value_name = "URL",
         requires = "aws_endpoint", value_parser = crate::emulator::parse_s3_url)]
     pub(crate) s3_url: Option<PublicUrl>,
+    /// Create new S3 buckets in the cluster instead of the emulator.
+    ///
+    /// Their objects are replicated and backed up. Use the same value on all nodes.
+    #[arg(long, help_heading = NODE, env = "TURNPIKE_KEEP_BUCKETS")]
+    pub(crate) keep_buckets: bool,
     /// Number of threads that serve APIs.
     ///
     /// The default is one per CPU.
