@@ -4,7 +4,11 @@
 use std::collections::BTreeMap;
 
 use super::{Catalog, Document, Edit, Error, Sealed, keys};
+use turnpike_model::annotations::Annotations;
 use turnpike_model::balancer::{LoadBalancer, TargetGroup};
+use turnpike_model::portal::{EndpointPage, Portal, Product, ProductPage};
+use turnpike_model::portal_site::{PortalDomain, Publication, SiteState};
+use turnpike_model::rest::{KeyLink, Strings};
 
 /// Maximum number of documents, and approximate maximum of their bytes, that one page reads.
 const PAGE_DOCUMENTS: usize = 500;
@@ -18,16 +22,31 @@ const GROUPS: [&str; 6] =
 /// Documents by key, and the key after which the next page starts.
 pub type ExportedPage = (Vec<(String, Vec<u8>)>, Option<String>);
 
-/// Whether a document can be exported and imported. Undelivered events and previews stay behind.
-fn is_transferable(key: &str) -> bool {
-    match key.split('/').collect::<Vec<_>>()[..] {
-        ["sales", "portals", _, "outbox" | "deliveryerror" | "signinerror", ..] => false,
-        ["apikeylinks" | "balancertags" | "portaldomains" | "portals", _]
-        | ["balancers" | "portalproducts" | "sales", _, ..]
-        | ["portalsites", _, "live", _]
-        | ["apis" | "restapis", _, "annotations", ..] => true,
-        _ => false,
+/// The test for the bytes of a document that can be exported and imported. `None` for other kinds:
+/// undelivered events and previews stay behind.
+fn validator(key: &str) -> Option<fn(&[u8]) -> bool> {
+    fn decodes<T: Document>(bytes: &[u8]) -> bool {
+        T::decode(bytes).is_ok()
     }
+    Some(match key.split('/').collect::<Vec<_>>()[..] {
+        ["apikeylinks", _] => decodes::<KeyLink>,
+        ["apis" | "restapis", _, "annotations"] | ["apis" | "restapis", _, "annotations", _] => {
+            decodes::<Annotations>
+        }
+        ["balancers", "groups", _] => decodes::<TargetGroup>,
+        ["balancers", "loadbalancers", _] => decodes::<LoadBalancer>,
+        ["balancertags", _] => decodes::<Strings>,
+        ["portaldomains", _] => decodes::<PortalDomain>,
+        ["portalproducts", _] => decodes::<Product>,
+        ["portalproducts", _, "endpoints", _] => decodes::<EndpointPage>,
+        ["portalproducts", _, "pages", _] => decodes::<ProductPage>,
+        ["portals", _] => decodes::<Portal>,
+        ["portalsites", _, "live", "content"] => decodes::<Publication>,
+        ["portalsites", _, "live", "state"] => decodes::<SiteState>,
+        ["sales", "portals", _, "outbox" | "deliveryerror" | "signinerror", ..] => return None,
+        ["sales", _, ..] => |_| true,
+        _ => return None,
+    })
 }
 
 impl Catalog {
@@ -46,7 +65,7 @@ impl Catalog {
         let is_full = found.len() == PAGE_DOCUMENTS || size >= PAGE_BYTES;
         let position = found.last().filter(|_| is_full).map(|(key, _)| key.to_string());
         let mut documents = Vec::new();
-        for (key, document) in found.iter().filter(|(key, _)| is_transferable(key)) {
+        for (key, document) in found.iter().filter(|(key, _)| validator(key).is_some()) {
             let mut bytes = document.value.to_vec();
             if keys::sealed(key).is_some() {
                 let secret = Sealed::decode(&bytes).ok().and_then(|sealed| self.unseal(&sealed));
@@ -60,30 +79,26 @@ impl Catalog {
         Ok((documents, position))
     }
 
-    /// The edit that writes an exported document, or deletes it if there are no bytes.
+    /// The edit that writes an exported document, or deletes it if there are no bytes. The caller
+    /// must validate documents below `sales/`, whose types the catalog does not know.
     pub fn import_document(&self, key: &str, bytes: Option<Vec<u8>>) -> Result<Edit, Error> {
         let invalid = |reason: &str| Error::Invalid(format!("The document {key:.200} {reason}."));
-        if !is_transferable(key) {
-            return Err(invalid("is not of a kind that can be imported"));
-        }
+        let is_valid =
+            validator(key).ok_or_else(|| invalid("is not of a kind that can be imported"))?;
         let Some(content) = &bytes else { return Ok(Edit::new().set_encoded(key, None)) };
         if let Some(key) = keys::sealed(key) {
             return Ok(Edit::new().put(&key, &self.seal(content)));
         }
-        let is_valid = match key.split('/').collect::<Vec<_>>()[..] {
-            ["balancers", "groups", _] => TargetGroup::decode(content).is_ok(),
-            ["balancers", ..] => LoadBalancer::decode(content).is_ok(),
-            // The portal would take over the name's requests.
-            ["portaldomains", name] if self.read(|all| all.exists(&keys::domain_name(name))) => {
-                return Err(invalid("claims a custom domain name of APIs"));
-            }
-            _ => true,
-        };
-        if is_valid {
-            Ok(Edit::new().set_encoded(key, bytes))
-        } else {
-            Err(invalid("is not valid"))
+        // The portal would take over the name's requests.
+        if let Some(name) = key.strip_prefix("portaldomains/")
+            && self.read(|all| all.exists(&keys::domain_name(name)))
+        {
+            return Err(invalid("claims a custom domain name of APIs"));
         }
+        if !is_valid(content) {
+            return Err(invalid("is not valid. Import it as ExportDocuments has returned it"));
+        }
+        Ok(Edit::new().set_encoded(key, bytes))
     }
 
     /// Lists each kind of document that the catalog has. For the `named` kinds, it lists the names of

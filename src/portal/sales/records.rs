@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::types::{Period, Settings, Terms};
-use turnpike_catalog::Document;
+use turnpike_catalog::{Document, keys};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
 
 /// The settings and offers of a portal. The document exists as soon as the portal has a customer.
@@ -107,3 +107,22 @@ impl Document for Shop {}
 impl Document for CustomerRecord {}
 impl Document for Owner {}
 impl Document for Request {}
+
+/// Whether this crate could not read a document that is imported with a key below `sales/`.
+pub fn is_unreadable(key: &str, bytes: &[u8]) -> bool {
+    let Some(key) = key.strip_prefix("sales/") else { return false };
+    match key.split('/').collect::<Vec<_>>()[..] {
+        ["accounts", _] | ["portals", _, "emails" | "identities" | "invitations", _] => {
+            Owner::decode(bytes).is_err()
+        }
+        ["expiries", name] => {
+            keys::parse_key_expiry(name).is_none() || ApiKeyId::decode(bytes).is_err()
+        }
+        ["portals", _] => Shop::decode(bytes).is_err(),
+        ["portals", _, "customers", _] => CustomerRecord::decode(bytes).is_err(),
+        ["portals", _, "former", _] => FormerCustomer::decode(bytes).is_err(),
+        ["portals", _, "requests", _] => Request::decode(bytes).is_err(),
+        ["secrets", _, _] => false,
+        _ => true,
+    }
+}

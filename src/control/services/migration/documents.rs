@@ -38,6 +38,11 @@ pub async fn import_documents(control: &Control, call: &Call) -> Result<Answer, 
     for (key, value) in batch::<Option<String>>(call)? {
         let bytes = value.map(|value| BASE64.decode(value)).transpose();
         let bytes = bytes.map_err(|_| Error::bad_request("A document must be in Base64."))?;
+        if bytes.as_ref().is_some_and(|bytes| turnpike_sales::is_unreadable(&key, bytes)) {
+            return Err(Error::bad_request(format!(
+                "The document {key:.200} is not valid. Import it as ExportDocuments has returned it."
+            )));
+        }
         edit = edit.and(catalog.import_document(&key, bytes)?);
     }
     control.settle(catalog.commit(edit).await?).await;
