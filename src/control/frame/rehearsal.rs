@@ -5,35 +5,22 @@ use std::sync::Arc;
 use actix_web::web::Payload;
 use futures_util::future::LocalBoxFuture;
 
-use crate::Control;
 use crate::wire::{Answer, Call, Error};
+use crate::{Control, Effect, Operation, Service};
 use turnpike_audit::Audit;
 use turnpike_catalog::Catalog;
 
 /// The services whose changes are only documents and blobs, by the names in their signatures.
 const SERVICES: [&str; 4] = ["apigateway", "iam", "lambda", "wafv2"];
-/// The starts of the operations that only read, and of those that only change documents. Others,
-/// such as invocations, would have real effects.
-const READS: [&str; 3] = ["Describe", "Get", "List"];
-const WRITES: [&str; 17] = [
-    "Add",
-    "Associate",
-    "Attach",
-    "Create",
-    "Delete",
-    "Detach",
-    "Disassociate",
-    "Generate",
-    "Import",
-    "Publish",
-    "Put",
-    "Reimport",
-    "Remove",
-    "Set",
-    "Tag",
-    "Untag",
-    "Update",
-];
+
+/// Whether an operation on a fork has no effect outside the fork.
+fn stays_in_fork(service: &Service, operation: &Operation) -> bool {
+    match operation.effect {
+        Effect::Read => true,
+        Effect::Write => SERVICES.contains(&service.signature.name) && !operation.acts_on_nodes,
+        Effect::Data => false,
+    }
+}
 
 impl Control {
     /// The control plane for a fork. It authenticates with the real identities, and audits nothing.
@@ -53,14 +40,9 @@ impl Control {
             let result = async {
                 let call = Call { body: self.body(&head, &mut payload).await?, ..head.clone() };
                 let service = self.service_of(&call)?;
-                let name = service.route(&call)?.operation.name;
-                let starts = |verbs: &[&str]| verbs.iter().any(|verb| name.starts_with(verb));
-                // UpdateUsage recalls real leases, and STS would issue real credentials.
-                let is_write = SERVICES.contains(&service.signature.name) && starts(&WRITES);
-                if !(is_write || starts(&READS))
-                    || name == "UpdateUsage"
-                    || service.signature.name == "sts"
-                {
+                let operation = service.route(&call)?.operation;
+                if !stays_in_fork(service, operation) {
+                    let name = operation.name;
                     return Err(Error::bad_request(format!("{name} cannot be part of a dry run.")));
                 }
                 self.catch_up(&call).await?;

@@ -346,10 +346,31 @@ fn operation_name(request: &Request) -> Option<String> {
     form.split('&').find_map(|pair| pair.strip_prefix("Action=")).map(str::to_owned)
 }
 
+/// The operations that a migration calls at its source with another method than GET.
+const READS: [&str; 19] = [
+    "GetCallerIdentity",
+    "GetIPSet",
+    "GetLoggingConfiguration",
+    "GetPolicy",
+    "GetPolicyVersion",
+    "GetRegexPatternSet",
+    "GetRole",
+    "GetRolePolicy",
+    "GetRuleGroup",
+    "GetWebACL",
+    "ListAttachedRolePolicies",
+    "ListCertificates",
+    "ListIPSets",
+    "ListRegexPatternSets",
+    "ListResourcesForWebACL",
+    "ListRolePolicies",
+    "ListRuleGroups",
+    "ListTagsForResource",
+    "ListWebACLs",
+];
+
 fn is_read(request: &Request) -> bool {
-    let reads =
-        |name: String| ["Get", "List", "Describe"].iter().any(|verb| name.starts_with(verb));
-    request.method == "GET" || operation_name(request).is_some_and(reads)
+    request.method == "GET" || operation_name(request).is_some_and(|name| READS.contains(&&*name))
 }
 
 #[cfg(test)]
@@ -365,6 +386,7 @@ mod tests {
             (Request::aws_json("AWSWAF_20190729.ListIPSets", &json!({})), true),
             (Request::aws_json("AWSWAF_20190729.DeleteIPSet", &json!({})), false),
             (query::request("GetRole", "1", &json!({})), true),
+            (query::request("GetSessionToken", "1", &json!({})), false),
             (query::request("CreateRole", "1", &json!({})), false),
         ] {
             assert_eq!(is_read(&request), expected, "{request:?}");

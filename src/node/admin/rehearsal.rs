@@ -57,6 +57,11 @@ pub(super) async fn serve(
     if !route.is_some_and(|route| ROUTES.contains(&route)) {
         return listener::respond(control.rehearse(&fork, call, payload).await);
     }
+    // The other methods begin and end real rehearsals.
+    if route == Some("migrations") && !matches!(&*call.method, "GET" | "PUT") {
+        let message = "A dry run cannot begin or end another dry run.";
+        return listener::respond(Error::bad_request(message).answer());
+    }
     let authorize = |caller| control.authorize_own(&caller, "ImportResources", "/migrations");
     match control.read_body(&call, &mut payload, Expected::JSON, &authorize).await {
         Ok(body) => call.body = body,

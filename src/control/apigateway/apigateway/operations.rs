@@ -32,12 +32,13 @@ impl Names for Context {
 operations! {
     GetAccount: Read GET "/account", path => get_account();
     UpdateAccount: Write PATCH "/account", path => update_account().await;
-    ImportApiKeys: Write POST "/apikeys?mode=import", path, body: DOCUMENT
+    ImportApiKeys: Write POST "/apikeys?mode=import", path, body: DOCUMENT, has_secret_value: true
         => import_api_keys().await;
-    CreateApiKey: Write POST "/apikeys", path => create_api_key().await;
+    CreateApiKey: Write POST "/apikeys", path, has_secret_value: true => create_api_key().await;
     GetApiKeys: Read GET "/apikeys", path => get_api_keys().await;
     GetApiKey: Read GET "/apikeys/{}", path => get_api_key(first);
-    UpdateApiKey: Write PATCH "/apikeys/{}", path => update_api_key(first).await;
+    UpdateApiKey: Write PATCH "/apikeys/{}", path, has_secret_value: true
+        => update_api_key(first).await;
     DeleteApiKey: Write DELETE "/apikeys/{}", path => delete_api_key(first).await;
     GenerateClientCertificate: Write POST "/clientcertificates", path
         => generate_client_certificate().await;
@@ -204,13 +205,13 @@ operations! {
     GetUsagePlan: Read GET "/usageplans/{}", path => get_usage_plan(first);
     UpdateUsagePlan: Write PATCH "/usageplans/{}", path => update_usage_plan(first).await;
     DeleteUsagePlan: Write DELETE "/usageplans/{}", path => delete_usage_plan(first).await;
-    CreateUsagePlanKey: Write POST "/usageplans/{}/keys", path
+    CreateUsagePlanKey: Write POST "/usageplans/{}/keys", path, has_secret_value: true
         => create_usage_plan_key(first).await;
     GetUsagePlanKeys: Read GET "/usageplans/{}/keys", path => get_usage_plan_keys(first).await;
     GetUsagePlanKey: Read GET "/usageplans/{}/keys/{}", path => get_usage_plan_key(first, second);
     DeleteUsagePlanKey: Write DELETE "/usageplans/{}/keys/{}", path
         => delete_usage_plan_key(first, second).await;
-    UpdateUsage: Write PATCH "/usageplans/{}/keys/{}/usage", path
+    UpdateUsage: Write PATCH "/usageplans/{}/keys/{}/usage", path, acts_on_nodes: true
         => update_usage(first, second).await;
     GetUsage: Read GET "/usageplans/{}/usage", path => get_usage(first).await;
     CreateVpcLink: Write POST "/vpclinks", path => create_vpc_link().await;

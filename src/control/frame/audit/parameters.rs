@@ -118,9 +118,7 @@ pub(super) struct Hiding {
 
 impl Hiding {
     pub(super) fn new(audited: &Audited, max_shown: usize) -> Self {
-        let name = &audited.name;
-        let hides_value =
-            ["ApiKey", "UsagePlanKey", "PutParameter"].iter().any(|it| name.contains(it));
+        let hides_value = audited.row.is_some_and(|(_, operation)| operation.has_secret_value);
         Self { hides_value, has_hidden: false, max_shown }
     }
 

@@ -38,6 +38,10 @@ pub struct Operation {
     pub name: &'static str,
     /// Whether it reads or writes.
     pub effect: Effect,
+    /// Whether a write also changes the state of running nodes, so that a dry run must reject it.
+    pub acts_on_nodes: bool,
+    /// Whether a member named `value` is a secret, which the audit trail must omit.
+    pub has_secret_value: bool,
     /// The HTTP method. Empty if the protocol selects operations by name.
     pub verb: &'static str,
     /// The path, with `{}` for each name in it.
@@ -108,6 +112,8 @@ impl Operation {
         Self {
             name,
             effect,
+            acts_on_nodes: false,
+            has_secret_value: false,
             verb,
             path,
             parameters,

@@ -8,7 +8,7 @@ use turnpike_control::operations;
 operations! {
     SetIdentityPoolRoles: Write, pool_and_roles() => set_roles().await;
     GetIdentityPoolRoles: Read, pool() => get_roles();
-    GetId: Read, nothing(), callers: WithToken, consistency: Local => get_id().await;
+    GetId: Data, nothing(), callers: WithToken, consistency: Local => get_id().await;
     GetCredentialsForIdentity: Data, nothing(), callers: WithToken, consistency: Local
         => get_credentials().await;
 }

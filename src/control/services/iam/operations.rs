@@ -32,7 +32,8 @@ operations! {
         "UserName Password PasswordResetRequired MaxSigninSessionDuration ResetMaxSigninSessionDuration"
         => update_login_profile().await;
     DeleteLoginProfile: Write, on(User) "UserName" => delete_login_profile().await;
-    ChangePassword: Write, on(User) "OldPassword NewPassword" => change_password().await;
+    ChangePassword: Write, on(User) "OldPassword NewPassword", acts_on_nodes: true
+        => change_password().await;
 
     CreateGroup: Write, on(NewGroup) "Path GroupName" => create_group().await;
     GetGroup: Read, on(Group) "GroupName Marker MaxItems" => get_group();

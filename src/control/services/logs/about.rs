@@ -1,8 +1,7 @@
 //! The resource and the tags that a call names.
 
-use super::deliveries::Subject;
+use super::deliveries::{Naming, Subject};
 use super::input::{exclusive, group_name, missing};
-use super::protocol::is_of_deliveries;
 use turnpike_control::tags::TagChange;
 use turnpike_control::wire::{Error, Input};
 use turnpike_model::logs::{LogGroup, MAX_NAME};
@@ -23,7 +22,13 @@ pub(super) struct About {
 impl About {
     /// Reads a call. `arns` is what the ARNs of all groups begin with.
     pub(super) fn read(operation: &str, body: &Input, arns: &str) -> Result<Self, Error> {
-        let (mut about, is_about_policy) = (Self::default(), operation.contains("ResourcePolic"));
+        let mut about = Self::default();
+        let is_about_policy = matches!(
+            operation,
+            "PutResourcePolicy" | "DeleteResourcePolicy" | "DescribeResourcePolicies"
+        );
+        let is_about_tags =
+            matches!(operation, "TagResource" | "UntagResource" | "ListTagsForResource");
         match operation {
             "DescribeLogGroups" | "ListLogGroups" => return Ok(about),
             _ if is_about_policy && !body.has("resourceArn") => return Ok(about),
@@ -45,9 +50,9 @@ impl About {
             }
             _ => {}
         }
-        if is_of_deliveries(operation) {
-            about.delivery = Some(Subject::of_call(operation, body)?);
-        } else if operation.ends_with("Resource") {
+        if let Some(naming) = Naming::of(operation) {
+            about.delivery = Some(naming.subject(body)?);
+        } else if is_about_tags {
             let arn = body.text("resourceArn")?.unwrap_or_default();
             let resource = arn.strip_prefix(arns.trim_end_matches("log-group:"));
             about.delivery = resource.and_then(Subject::of_resource);
@@ -55,7 +60,7 @@ impl About {
         if about.delivery.is_some() {
             return Ok(about);
         }
-        let has_arn = is_about_policy || operation.ends_with("Resource");
+        let has_arn = is_about_policy || is_about_tags;
         let other = if has_arn { "resourceArn" } else { "logGroupIdentifier" };
         exclusive(body, "logGroupName", other)?;
         let identified =

@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use super::deliveries::Naming;
 use super::input::unknown_operation;
 use turnpike_control::protocols::Json;
 use turnpike_control::wire::{Answer, Call, Error, aws_json};
@@ -38,7 +39,7 @@ impl Protocol for Logs {
 
     fn reject(&self, call: &Call, error: &Error) -> Answer {
         let protocol =
-            if operation(call).is_some_and(is_of_deliveries) { DELIVERIES } else { GROUPS };
+            if operation(call).and_then(Naming::of).is_some() { DELIVERIES } else { GROUPS };
         protocol.reject(call, error)
     }
 }
@@ -46,9 +47,4 @@ impl Protocol for Logs {
 /// The operation that a call names, if the call is for this service.
 pub(super) fn operation(call: &Call) -> Option<&str> {
     aws_json::operation(call, "Logs_20140328.")
-}
-
-/// Returns `true` for the operations on deliveries, their sources and their destinations.
-pub(super) fn is_of_deliveries(operation: &str) -> bool {
-    operation.contains("Deliver")
 }

@@ -4,6 +4,7 @@ use super::Target;
 use super::errors::{invalid, not_found};
 use super::kinds::{self, KINDS, noun};
 use turnpike_catalog::{Catalog, Edit, EncodedDocument, Key, Stored, keys};
+use turnpike_control::Effect;
 use turnpike_control::wire::Error;
 use turnpike_model::waf::{Kind, Referenced, Resource, parse_arn};
 
@@ -96,7 +97,8 @@ impl Target<'_> {
 
     /// The ARN of the resource that the call names. Reads accept an ARN instead of a name and ID.
     pub(super) fn named_arn(&self) -> Result<String, Error> {
-        match self.input.get("ARN")?.filter(|_| self.context.operation().starts_with("Get")) {
+        match self.input.get("ARN")?.filter(|_| self.context.route.operation.effect == Effect::Read)
+        {
             Some(arn) => Ok(arn),
             None => self.arn_by(self.kind(), ["Name", "Id"]),
         }

@@ -31,7 +31,23 @@ pub(super) fn noun(kind: Kind) -> &'static str {
 
 /// The type that an operation works on.
 pub(super) fn of_operation(name: &str) -> Kind {
-    KINDS.into_iter().find(|kind| name.contains(wire_name(*kind))).unwrap_or(Kind::WebAcl)
+    match name {
+        "CreateRuleGroup"
+        | "UpdateRuleGroup"
+        | "DeleteRuleGroup"
+        | "GetRuleGroup"
+        | "ListRuleGroups"
+        | "DescribeManagedRuleGroup"
+        | "ListAvailableManagedRuleGroups"
+        | "ListAvailableManagedRuleGroupVersions" => Kind::RuleGroup,
+        "CreateIPSet" | "UpdateIPSet" | "DeleteIPSet" | "GetIPSet" | "ListIPSets" => Kind::IpSet,
+        "CreateRegexPatternSet"
+        | "UpdateRegexPatternSet"
+        | "DeleteRegexPatternSet"
+        | "GetRegexPatternSet"
+        | "ListRegexPatternSets" => Kind::RegexPatternSet,
+        _ => Kind::WebAcl,
+    }
 }
 
 /// The input members that make up a definition.

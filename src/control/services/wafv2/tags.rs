@@ -34,9 +34,11 @@ impl Target<'_> {
     pub(super) fn tag_changes(&self) -> Result<TagChange, Error> {
         Ok(match self.context.operation() {
             "UntagResource" => TagChange::removing(self.input.list("TagKeys")?),
-            name if name == "TagResource" || name.starts_with("Create") => {
-                TagChange::adding(self.input.tags("Tags")?)
-            }
+            "TagResource"
+            | "CreateWebACL"
+            | "CreateRuleGroup"
+            | "CreateIPSet"
+            | "CreateRegexPatternSet" => TagChange::adding(self.input.tags("Tags")?),
             _ => TagChange::default(),
         })
     }

@@ -56,6 +56,9 @@ fn renamed(code: &'static str) -> &'static str {
     }
 }
 
+/// The operations that name their rule in `ResourceARN`.
+const OF_TAGS: [&str; 3] = ["TagResource", "UntagResource", "ListTagsForResource"];
+
 /// A call about one rule.
 struct Target<'a> {
     context: &'a Context,
@@ -79,7 +82,7 @@ impl<'a> Target<'a> {
             "UpdateSamplingRule" => body.object("SamplingRuleUpdate")?,
             _ => None,
         };
-        let by_arn = if operation.ends_with("Resource") { "ResourceARN" } else { "RuleARN" };
+        let by_arn = if OF_TAGS.contains(&operation) { "ResourceARN" } else { "RuleARN" };
         let name = match operation {
             "GetSamplingRules" => DEFAULT_RULE.to_owned(),
             _ => rule::name(fields.as_ref().unwrap_or(body), by_arn, &arns)?,
@@ -136,7 +139,7 @@ impl<'a> Target<'a> {
         match &self.stored {
             Some(stored) => Ok(stored.value.clone()),
             None if self.name == DEFAULT_RULE => Ok(SamplingRule::default()),
-            None if self.operation.ends_with("Resource") => Err(Error::not_found(MISSING)),
+            None if OF_TAGS.contains(&self.operation) => Err(Error::not_found(MISSING)),
             None => Err(Error::bad_request(MISSING)),
         }
     }

@@ -111,13 +111,19 @@ impl<'a> Target<'a> {
 
     /// The name of the bus that the call is about. A call may give its ARN instead.
     fn bus(&self) -> &str {
-        let is_own = self.context.operation().ends_with("EventBus");
+        let is_own = matches!(
+            self.context.operation(),
+            "CreateEventBus" | "UpdateEventBus" | "DeleteEventBus" | "DescribeEventBus"
+        );
         bus_name(&self.body[if is_own { "Name" } else { "EventBusName" }])
     }
 
     /// The name of the rule that the call is about.
     fn rule_name(&self) -> &str {
-        let is_about_targets = self.context.operation().contains("Targets");
+        let is_about_targets = matches!(
+            self.context.operation(),
+            "PutTargets" | "RemoveTargets" | "ListTargetsByRule"
+        );
         text(&self.body[if is_about_targets { "Rule" } else { "Name" }])
     }
 
@@ -132,6 +138,15 @@ impl<'a> Target<'a> {
             bus => format!("rule/{bus}/{}", self.rule_name()),
         };
         Ok(vec![self.context.need(self.context.arn(&resource)).also_in(&self.region)])
+    }
+
+    /// The needs of a creation, and the permission to tag the resource if the call has tags.
+    fn tagged(&self, needs: fn(&Self) -> Needs) -> Needs {
+        let has_tags = !items(&self.body["Tags"]).is_empty();
+        Ok(needs(self)?
+            .into_iter()
+            .flat_map(|it| it.and_if(has_tags, "events:TagResource"))
+            .collect())
     }
 
     /// The call's bus, or those of its events.
@@ -149,7 +164,11 @@ impl<'a> Target<'a> {
         let is_bus = |arn: &Value| text(arn).contains(":event-bus/");
         let buses = arns.into_iter().filter(|arn| is_bus(arn));
         let mut needs: Vec<_> = buses.flat_map(|arn| self.of_bus(bus_name(arn))).collect();
-        if !(is_bus(arns[0]) && self.context.operation().contains("Resource")) {
+        let is_about_tags = matches!(
+            self.context.operation(),
+            "TagResource" | "UntagResource" | "ListTagsForResource"
+        );
+        if !(is_bus(arns[0]) && is_about_tags) {
             needs.extend(self.everything()?);
         }
         Ok(needs)

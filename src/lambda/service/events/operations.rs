@@ -5,7 +5,7 @@ use turnpike_control::Consistency::Local;
 use turnpike_control::operations;
 
 operations! {
-    PutRule: Write, rule() => put_rule().await;
+    PutRule: Write, tagged(Target::rule) => put_rule().await;
     EnableRule: Write, rule() => switch_rule().await;
     DisableRule: Write, rule() => switch_rule().await;
     DeleteRule: Write, rule() => delete_rule().await;
@@ -17,7 +17,7 @@ operations! {
     ListRuleNamesByTarget: Read, everything() => list_rule_names().await;
     DeleteEventBus: Write, buses() => delete_bus().await;
     PutEvents: Data, buses(), consistency: Local => relay().await;
-    CreateEventBus: Write, buses() => relay().await;
+    CreateEventBus: Write, tagged(Target::buses) => relay().await;
     UpdateEventBus: Write, buses() => relay().await;
     DescribeEventBus: Read, buses() => relay().await;
     ListEventBuses: Read, everything() => relay().await;

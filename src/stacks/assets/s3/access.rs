@@ -10,6 +10,9 @@ use turnpike_model::arn;
 /// The condition keys of S3 that are supplied.
 pub(super) const KEYS: &str = "authtype delimiter if-match if-none-match max-keys prefix \
     resourceaccount signatureversion versionid x-amz-";
+/// The actions that have the condition keys of a list.
+const LISTS: [&str; 4] =
+    ["ListAllMyBuckets", "ListBucket", "ListBucketMultipartUploads", "ListBucketVersions"];
 
 impl Target<'_> {
     /// The bucket or object that the call names.
@@ -24,7 +27,7 @@ impl Target<'_> {
 
     fn conditions(&self, action: &str) -> Conditions {
         let account = || Some(self.control.settings.account.clone());
-        let listed = |name| self.call.parameter(name).filter(|_| action.starts_with("List"));
+        let listed = |name| self.call.parameter(name).filter(|_| LISTS.contains(&action));
         let is_presigned = self.call.header("authorization").is_none();
         let fixed = [
             ("resourceaccount", account()),
@@ -55,7 +58,7 @@ impl Target<'_> {
         let need = Need::new(format!("s3:{action}"), self.arn()).with(self.conditions(action));
         need.check(&self.context.caller)?;
         // The root user can always mend a policy that locks everybody out.
-        let mends = action.ends_with("BucketPolicy")
+        let mends = matches!(action, "GetBucketPolicy" | "PutBucketPolicy" | "DeleteBucketPolicy")
             && self.context.caller.principal.arn == control.iam.root().principal.arn;
         let policy =
             self.find_bucket()?.and_then(|found| found.value.settings.get("policy").cloned());

@@ -5,7 +5,7 @@ use percent_encoding::percent_decode_str;
 use turnpike_control::wire::{Call, Error};
 
 /// Maximum length of a key, in bytes: AWS's.
-const MAX_KEY: usize = 1024;
+pub const MAX_KEY: usize = 1024;
 /// First segments of paths that a node answers itself.
 pub const OWN_PATHS: [&str; 3] = ["_console", "_turnpike", "docs"];
 

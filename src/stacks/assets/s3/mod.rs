@@ -23,10 +23,10 @@ mod xml;
 
 use bytes::Bytes;
 
-pub use address::{Address, OWN_PATHS};
+pub use address::{Address, MAX_KEY, OWN_PATHS};
 pub use buckets::listed_buckets;
 use payload::Payload;
-pub use protocol::is_of_s3_control;
+pub use protocol::{is_of_s3_control, path_in_table};
 use records::{Bucket, Object};
 use turnpike_catalog::{Stored, keys};
 use turnpike_control::bodies::{Expected, Format};

@@ -53,26 +53,13 @@ impl Protocol for RestXml {
         if let Some((name, _)) = call.headers.iter().find(|(name, _)| is_unserved(name)) {
             return Err(errors::not_implemented(name));
         }
-        let (address, query, method) =
-            (Address::of(call)?, Query::parse(&call.query), call.method.as_str());
-        let chooses = |name: &&str| {
-            !ARGUMENTS.contains(name)
-                && !["X-Amz-", "x-amz-", "response-"].iter().any(|it| name.starts_with(it))
-        };
-        let mut names: Vec<&str> = query.iter().map(|(name, _)| name).filter(chooses).collect();
-        names.sort_unstable();
-        let choice = names.join("&");
-        let (place, copies) = match (address.bucket.as_str(), address.key.as_str()) {
-            ("", _) => ("/", false),
-            (_, "") => ("/{}", false),
-            _ => ("/{}/{}", method == "PUT" && call.header("x-amz-copy-source").is_some()),
-        };
-        let (mark, kind) =
-            (if choice.is_empty() { "" } else { "?" }, if copies { " (copy)" } else { "" });
-        let path = format!("{place}{mark}{choice}{kind}");
+        let (address, method) = (Address::of(call)?, call.method.as_str());
+        let path = path_in_table(call, &address);
         let found = operations.iter().find(|it| it.verb == method && it.path == path);
-        let operation = found
-            .ok_or_else(|| errors::not_implemented(&format!("the operation {method} ?{choice}")))?;
+        let operation = found.ok_or_else(|| {
+            let choice = path.split_once('?').unwrap_or_default().1;
+            errors::not_implemented(&format!("the operation {method} ?{choice}"))
+        })?;
         Ok(Route { operation, names: vec![("bucketName", address.bucket), ("key", address.key)] })
     }
 
@@ -94,6 +81,25 @@ impl Protocol for RestXml {
         let body = json!({"Error": {"Code": code, "Message": message}});
         xml::response(status, "ErrorResponse", None, &body).into()
     }
+}
+
+/// The path that a call's operation has in a table, such as `/{}/{}?partNumber&uploadId (copy)`.
+pub fn path_in_table(call: &Call, address: &Address) -> String {
+    let query = Query::parse(&call.query);
+    let chooses = |name: &&str| {
+        !ARGUMENTS.contains(name)
+            && !["X-Amz-", "x-amz-", "response-"].iter().any(|it| name.starts_with(it))
+    };
+    let mut names: Vec<&str> = query.iter().map(|(name, _)| name).filter(chooses).collect();
+    names.sort_unstable();
+    let choice = names.join("&");
+    let (place, copies) = match (address.bucket.as_str(), address.key.as_str()) {
+        ("", _) => ("/", false),
+        (_, "") => ("/{}", false),
+        _ => ("/{}/{}", call.method == "PUT" && call.header("x-amz-copy-source").is_some()),
+    };
+    let mark = if choice.is_empty() { "" } else { "?" };
+    format!("{place}{mark}{choice}{}", if copies { " (copy)" } else { "" })
 }
 
 /// Whether a call is for S3 Control, which has the same signing name as S3.

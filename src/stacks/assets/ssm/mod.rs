@@ -85,7 +85,7 @@ impl<'a> Target<'a> {
 
     /// Splits a name or an ARN from its `:{version}`, if the operation reads values.
     fn selector<'t>(&self, text: &'t str) -> (&'t str, Option<&'t str>) {
-        if !self.operation.starts_with("GetParameter") {
+        if !matches!(self.operation, "GetParameter" | "GetParameters" | "GetParametersByPath") {
             return (text, None);
         }
         let own = self.context.arn("parameter");

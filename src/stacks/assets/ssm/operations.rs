@@ -4,7 +4,7 @@ use super::Target;
 use turnpike_control::operations;
 
 operations! {
-    PutParameter: Write, parameter("Name") => put_parameter().await;
+    PutParameter: Write, parameter("Name"), has_secret_value: true => put_parameter().await;
     DeleteParameter: Write, parameter("Name") => delete_parameter().await;
     DeleteParameters: Write, parameters() => delete_parameters().await;
     GetParameter: Read, parameter("Name") => get_parameter();

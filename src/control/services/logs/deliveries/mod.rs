@@ -68,21 +68,41 @@ impl Subject {
             _ => None,
         }
     }
+}
 
-    /// Reads the subject of an operation that has `Deliver` in its name.
-    pub(super) fn of_call(operation: &str, body: &Input) -> Result<Self, Error> {
-        let text = |member: &str| Ok::<_, Error>(body.text(member)?.unwrap_or_default());
-        Ok(match operation {
-            _ if operation.starts_with("Describe") || operation == "CreateDelivery" => {
-                Self::Delivery(String::new())
+/// The kind of an operation's subject, and the member that names the subject.
+pub(super) struct Naming(fn(String) -> Subject, Option<&'static str>);
+
+impl Naming {
+    /// `None` unless the operation is about deliveries, their sources or their destinations.
+    pub(super) fn of(operation: &str) -> Option<Self> {
+        Some(match operation {
+            "CreateDelivery"
+            | "DescribeDeliveries"
+            | "DescribeDeliveryDestinations"
+            | "DescribeDeliverySources" => Self(Subject::Delivery, None),
+            "GetDelivery" | "UpdateDeliveryConfiguration" | "DeleteDelivery" => {
+                Self(Subject::Delivery, Some("id"))
             }
-            _ if operation.ends_with("Source") => Self::Source(text("name")?),
-            _ if operation.ends_with("Destination") => Self::Destination(text("name")?),
-            _ if operation.ends_with("Policy") => {
-                Self::Destination(text("deliveryDestinationName")?)
+            "PutDeliverySource" | "GetDeliverySource" | "DeleteDeliverySource" => {
+                Self(Subject::Source, Some("name"))
             }
-            _ => Self::Delivery(text("id")?),
+            "PutDeliveryDestination" | "GetDeliveryDestination" | "DeleteDeliveryDestination" => {
+                Self(Subject::Destination, Some("name"))
+            }
+            "PutDeliveryDestinationPolicy"
+            | "GetDeliveryDestinationPolicy"
+            | "DeleteDeliveryDestinationPolicy" => {
+                Self(Subject::Destination, Some("deliveryDestinationName"))
+            }
+            _ => return None,
         })
+    }
+
+    /// Reads the subject of a call.
+    pub(super) fn subject(self, body: &Input) -> Result<Subject, Error> {
+        let Self(kind, member) = self;
+        Ok(kind(member.map_or(Ok(None), |member| body.text(member))?.unwrap_or_default()))
     }
 }
 
