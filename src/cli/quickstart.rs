@@ -60,6 +60,9 @@ pub(super) struct Arguments {
     /// Stacks, integrations, functions and `turnpike env` use it instead of AWS.
     #[arg(long, env = "TURNPIKE_AWS_ENDPOINT", value_name = "URL", value_parser = emulator::parse)]
     aws_endpoint: Option<String>,
+    /// Create new S3 buckets in the data directory instead of the emulator.
+    #[arg(long, env = "TURNPIKE_KEEP_BUCKETS")]
+    keep_buckets: bool,
     /// Country or city database in MaxMind's format, for the geo matches of web ACLs.
     #[arg(long, env = "TURNPIKE_GEO_DATABASE", value_name = "FILE")]
     geo_database: Option<PathBuf>,
@@ -261,6 +264,9 @@ async fn serve(arguments: Arguments) -> anyhow::Result<()> {
     let has_hosts = urls == Urls::Host && arguments.public_url.is_none();
     let (console, mut options) = (Console::new(None), Options::default());
     options.local_authority = has_hosts.then(|| authority(&arguments.data));
+    options.keeps_buckets = arguments.keep_buckets;
+    // A public URL implies a proxy, whose callers would pass for local programs.
+    options.shares_emulator = arguments.public_url.is_none();
     options.geo_database.clone_from(&arguments.geo_database);
     options.stores_unenforced_rules = arguments.web_acl_unsupported == "store";
     let config = config(&arguments, urls, console.clone())?;

@@ -443,6 +443,8 @@ fn settings(
         public_url: config.public_url.clone(),
         local_authority: options.local_authority.clone(),
         forwards: config.aws_endpoint.is_some(),
+        keeps_buckets: options.keeps_buckets,
+        shares_emulator: options.shares_emulator,
         s3_url: s3_url
             .filter(|url| config.aws_endpoint.is_some() && url.host_for_s3().is_some())
             .cloned(),

@@ -164,6 +164,8 @@ fn control(cluster: Cluster) -> Control {
         has_authority: false,
         local_authority: None,
         forwards: false,
+        keeps_buckets: false,
+        shares_emulator: false,
         s3_url: None,
         aws_callers: None,
     };

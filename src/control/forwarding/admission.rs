@@ -2,8 +2,8 @@
 
 use actix_web::web::Payload;
 
-use crate::{access, presigned, routes, upload_form, user_pools};
-use turnpike_assets::s3::{Address, MAX_OBJECT, OWN_PATHS};
+use crate::{access, local, presigned, routes, upload_form, user_pools};
+use turnpike_assets::s3::{Address, MAX_OBJECT};
 use turnpike_control::Control;
 use turnpike_control::bodies::{Expected, Format};
 use turnpike_control::wire::{Call, Error};
@@ -13,8 +13,14 @@ use turnpike_mapping::query::Query;
 
 /// An object with the framing of its chunks. Larger ones need a multipart upload.
 const OBJECT: Expected = Expected::new(Format::Opaque, MAX_OBJECT + MAX_OBJECT / 64);
+/// An object that the node copies out of its chunks or its form.
+const COPIED_OBJECT: Expected = Expected { format: Format::Chunks, ..OBJECT };
+/// A body that is parsed both as JSON and as a form, of which only one is charged.
+const AMBIGUOUS: Expected = Expected::new(Format::Json, 512 << 10);
+/// First segments of the node's own paths that no bucket can have as its name.
+const RESERVED: [&str; 2] = ["_console", "_turnpike"];
 /// Maximum size of any other signed body, in bytes: DynamoDB's limit.
-const MAX_BODY: usize = 16 << 20;
+pub(crate) const MAX_BODY: usize = 16 << 20;
 /// The body of a call without a signature.
 const UNSIGNED: Expected = Expected::new(Format::Json, 64 << 10);
 /// The starts of the headers that SDKs move to the query of a presigned URL.
@@ -31,6 +37,8 @@ pub(crate) enum Proof {
     Form,
     /// AWS needs none: a preflight request, or a call of a user pool's own users.
     None,
+    /// A key that only an emulator accepts, from a program that [`local`] admits.
+    Dummy,
 }
 
 impl Proof {
@@ -49,8 +57,7 @@ impl Proof {
             _ if upload_form::boundary(head).is_some() => (Self::Form, "s3".to_owned()),
             _ => return None,
         };
-        let is_reserved =
-            head.segments().first().is_some_and(|it| OWN_PATHS.contains(&it.as_str()));
+        let is_reserved = head.segments().first().is_some_and(|it| RESERVED.contains(&it.as_str()));
         let is_name = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
         // moto serves these as S3, whose policies would not apply.
         let is_like_s3 =
@@ -58,6 +65,22 @@ impl Proof {
         (!is_reserved && !is_like_s3 && signing.len() <= 64 && signing.bytes().all(is_name))
             .then_some((proof, signing))
     }
+}
+
+/// The access key in the signature of a request's head.
+pub(crate) fn access_key(head: &Call) -> Option<String> {
+    let (Call { method, path, query, .. }, headers) = (head, head.header_pairs());
+    let request = sigv4::Request { method, path, query, headers: &headers, body: b"" };
+    let key = ReceivedSignature::parse(&request).map(|signature| signature.access_key_id);
+    key.ok().or_else(|| head.parameter("AWSAccessKeyId"))
+}
+
+/// Rejects a signature that the cluster cannot accept, and names the remedy for a foreign key.
+fn check_key(control: &Control, head: &Call) -> Result<(), Error> {
+    control.admit(head).map_err(|error| match error.parts().1 {
+        "UnrecognizedClientException" => local::with_remedy(&error),
+        _ => error,
+    })
 }
 
 /// Returns the call as it is forwarded, and its caller. Without a `payload`, `call` has its body.
@@ -71,7 +94,7 @@ pub(crate) async fn admit(
     let caller = match (proof, payload) {
         (Proof::Signature, payload) => {
             if let Some(mut payload) = payload {
-                control.admit(&call)?;
+                check_key(control, &call)?;
                 let authorize =
                     |caller| access::check_head(&caller, signing, &plain(&call, signing));
                 call.body = control
@@ -88,7 +111,7 @@ pub(crate) async fn admit(
             caller
         }
         (Proof::Form, Some(payload)) => {
-            upload_form::read(control, &mut call, payload, OBJECT).await?
+            upload_form::read(control, &mut call, payload, COPIED_OBJECT).await?
         }
         (Proof::None, Some(payload)) => {
             call.body = control.bodies.read(payload, &call, UNSIGNED).await?;
@@ -100,68 +123,86 @@ pub(crate) async fn admit(
             }
             control.iam.anonymous()
         }
+        (Proof::Dummy, Some(payload)) => {
+            call.body = control.bodies.read(payload, &call, expected(&call, signing)).await?;
+            control.iam.anonymous()
+        }
         (_, None) => return Err(sigv4::Refusal::Missing.into()),
     };
-    let stated = call.header("x-amz-content-sha256").filter(|hash| hash.len() == 64);
-    if stated.is_some_and(|hash| hash != hex_sha256(&call.body)) {
-        let message =
-            "The provided 'x-amz-content-sha256' header does not match what was computed.";
-        return Err(Error::told(400, "XAmzContentSHA256Mismatch", message));
-    }
     let call = plain(&call, signing);
     check_body(&call, proof, signing)?;
     check_path(&call)?;
     Ok((call, caller))
 }
 
-/// Rejects a body that an emulator could read differently.
+/// Rejects a body that is not the signed one, or that an emulator could read differently.
 fn check_body(call: &Call, proof: Proof, signing: &str) -> Result<(), Error> {
+    let stated = call.header("x-amz-content-sha256").filter(|hash| hash.len() == 64);
+    if stated.is_some_and(|hash| hash != hex_sha256(&call.body)) {
+        let message =
+            "The provided 'x-amz-content-sha256' header does not match what was computed.";
+        return Err(Error::told(400, "XAmzContentSHA256Mismatch", message));
+    }
+    // One of the cluster's services may have read the body, with its own limit.
+    let limit = expected(call, signing).limit;
+    if proof != Proof::Form && call.body.len() > limit {
+        return Err(Error::too_large(None, limit as u64));
+    }
     // The emulator might read another key in it than the node.
     if signing == "s3" && proof != Proof::Form && upload_form::boundary(call).is_some() {
         return Err(Error::bad_request("A form must have its signature in its fields."));
     }
     // The chunks are joined after the authorization, which must have seen the emulator's input.
-    let is_chunked = call
-        .headers
-        .iter()
-        .any(|(name, it)| name == "x-amz-content-sha256" && it.starts_with("STREAMING-"));
-    if is_chunked && !(signing == "s3" && call.method == "PUT") {
+    if routes::is_chunked(call) && !(signing == "s3" && call.method == "PUT") {
         return Err(Error::bad_request("Only an upload to S3 can have an aws-chunked body."));
     }
     Ok(())
 }
 
-/// The frame charges memory for the bodies that are parsed.
-fn expected(head: &Call, signing: &str) -> Expected {
+/// The frame charges memory for a body by its format, so the format must cover every step that parses
+/// the body: the authorization, a service's module, and the replacement of accounts.
+pub(crate) fn expected(head: &Call, signing: &str) -> Expected {
     let has_key =
         || Address::parse(&routes::s3_path(head), None).is_ok_and(|it| !it.key.is_empty());
+    let has_target = head.header("x-amz-target").is_some();
+    let is_json = has_target
+        || routes::has_type(head, "x-amz-json")
+        || matches!(signing, "cognito-idp" | "logs");
+    let is_form = (head.path == "/" && !has_target)
+        || routes::has_type(head, "form-urlencoded")
+        || signing == "sns";
     let format = match signing {
+        "s3" if has_key() && routes::is_chunked(head) => return COPIED_OBJECT,
         "s3" if has_key() => return OBJECT,
         "s3" => Format::Xml,
-        _ if head.header("x-amz-target").is_some() => Format::Json,
-        _ if head.path == "/" => Format::Form,
+        _ if is_json && is_form => return AMBIGUOUS,
+        _ if is_json => Format::Json,
+        _ if is_form => Format::Form,
         _ => Format::Opaque,
     };
     Expected::new(format, MAX_BODY)
 }
 
 /// Rejects a path that an emulator could take for another resource, or for its own controls.
-fn check_path(call: &Call) -> Result<(), Error> {
+pub(crate) fn check_path(call: &Call) -> Result<(), Error> {
     let path = turnpike_mapping::path::decoded(&call.path);
-    let is_control = ["/moto-api", "/_", "//"].iter().any(|start| path.starts_with(start));
+    // moto serves S3 Control below its version.
+    let is_control =
+        ["/moto-api", "/v20180820/", "/_", "//"].iter().any(|start| path.starts_with(start));
     if is_control
         || call.path.contains(['?', '#'])
         || path.split('/').any(|segment| segment == "..")
     {
         return Err(Error::bad_request(
-            "Turnpike does not forward this path. Send the call to the emulator.",
+            "Turnpike does not forward this path. Send the call to the emulator, for example with \
+             the variables from `turnpike env --aws-endpoint URL`.",
         ));
     }
     Ok(())
 }
 
 /// The same call without its host and its credentials.
-fn plain(call: &Call, signing: &str) -> Call {
+pub(crate) fn plain(call: &Call, signing: &str) -> Call {
     // moto takes a region from the user agent.
     const PRIVATE: [&str; 7] = [
         "accept-encoding",
@@ -174,6 +215,8 @@ fn plain(call: &Call, signing: &str) -> Call {
     ];
     let mut headers = call.headers.clone();
     headers.retain(|(name, _)| !PRIVATE.contains(&name.as_str()));
+    // Some servers read an underscore as a hyphen, and would find a header that the node has not seen.
+    headers.retain(|(name, _)| !name.contains('_') || name.starts_with("x-amz-meta-"));
     let mut kept = Vec::new();
     for pair in call.query.split('&').map(|pair| pair.replace(';', "%3B")) {
         let parsed = Query::parse(&pair);
@@ -183,7 +226,7 @@ fn plain(call: &Call, signing: &str) -> Call {
         let is_remark =
             signing == "s3" && (name.starts_with(char::is_uppercase) || name.starts_with("x-"));
         if MOVED.iter().any(|it| lowercase.starts_with(it)) && call.header(name).is_none() {
-            headers.push((lowercase, value.to_owned()));
+            headers.push((lowercase, value.trim().to_owned()));
         } else if !is_remark && !presigned::is_of_signature(&lowercase) {
             kept.push(pair.clone());
         }

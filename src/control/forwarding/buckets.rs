@@ -18,11 +18,16 @@ const FUNCTION: [&str; 2] = ["CloudFunctionConfiguration", "CloudFunction"];
 const QUEUE: [&str; 2] = ["QueueConfiguration", "Queue"];
 /// Maximum number of a bucket's notifications: AWS's limit.
 const MAX_NOTIFICATIONS: usize = 100;
+/// Maximum size of a document that the node writes again, in bytes. Escaping can multiply it by five.
+const MAX_REWRITTEN: usize = 256 << 10;
 
 pub(crate) async fn forward(exchange: &Exchange<'_>, action: &str) -> Result<Response, Error> {
     let (bucket, bridges) = (Address::parse(&exchange.call.path, None)?.bucket, exchange.bridges());
     let prefix = format!("bucket{}", part(&bucket));
     match action {
+        "CreateBucket" | "PutBucketNotification" if exchange.call.body.len() > MAX_REWRITTEN => {
+            Err(Error::too_large(None, MAX_REWRITTEN as u64))
+        }
         "CreateBucket" => create(exchange).await,
         "GetBucketTagging" => exchange.forward_and_edit(add_empty_values).await,
         "PutBucketNotification" => configure(exchange, &bucket, &prefix).await,

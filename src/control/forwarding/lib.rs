@@ -1,15 +1,21 @@
 //! One endpoint for all AWS services: forwards the calls that the cluster does not serve to an emulator.
 //!
-//! A forwarded call takes the frame's steps, but has no row in a table: `routes` finds its place,
-//! `admission` authenticates it, and `access` authorizes it. An emulator cannot reach the cluster's
-//! functions, so `buckets`, `topics` and `user_pools` step in where a call names one.
+//! A forwarded call takes the frame's steps: `routes` finds its place, `admission` authenticates it,
+//! `needs` looks up its permissions in `table`, and `access` checks them. An emulator cannot reach the
+//! cluster's functions, so `buckets`, `topics` and `user_pools` step in where a call names one. `local`
+//! has a quickstart's exceptions for programs without credentials.
 
 mod access;
 mod admission;
 mod buckets;
 mod exchange;
+#[cfg(test)]
+mod fuzz;
+mod local;
+mod needs;
 mod presigned;
 pub mod routes;
+mod table;
 mod topics;
 mod upload_form;
 mod user_pools;
@@ -25,10 +31,15 @@ use tokio::sync::Semaphore;
 
 use admission::Proof;
 use exchange::Exchange;
+use local::Anonymous;
+use needs::Forwarded;
 use routes::Service;
+pub use table::further_actions;
 use turnpike_aws::client::Endpoint;
 use turnpike_control::wire::{Call, Error};
-use turnpike_control::{Authentication, Control, Warnings, listener, request_id, signed_by};
+use turnpike_control::{
+    Audited, Authentication, Control, Warnings, listener, request_id, signed_by,
+};
 use turnpike_http::client::http1::Client;
 use turnpike_model::{arn, work};
 use wire::Response;
@@ -74,12 +85,37 @@ pub fn is_for_s3(head: &Call, control: &Control) -> bool {
         && destination(control, head).is_some_and(|(_, service, _)| service.signing == "s3")
 }
 
+/// Whether a request is for an object, although its path starts like one of the node's own routes.
+pub fn is_for_object(request: &HttpRequest, control: &Control) -> bool {
+    let first = request.path().split('/').nth(1);
+    if !control.settings.forwards || !matches!(first, Some("docs" | "health")) {
+        return false;
+    }
+    let head = listener::head(request);
+    // Probes are not signed, and some use OPTIONS.
+    let may_be_unsigned = first == Some("docs");
+    match destination(control, &head) {
+        Some((proof, service, _)) => {
+            service.signing == "s3" && (may_be_unsigned || proof != Proof::None)
+        }
+        None => may_be_unsigned && local::admits(control, &head) && Anonymous::of(&head).is_some(),
+    }
+}
+
 async fn dispatch(
     head: Call,
-    payload: Payload,
+    mut payload: Payload,
     control: &Control,
     client: &Client,
 ) -> HttpResponse {
+    if let Some(anonymous) = Anonymous::of(&head)
+        && let Some(result) = anonymous.relay(control, client, &head, &mut payload).await
+    {
+        return match result {
+            Ok(response) => wire::respond(response, head.method == "HEAD"),
+            Err(error) => listener::respond(error.answer()),
+        };
+    }
     let (call, payload) = if destination(control, &head).is_some() {
         (head, Some(payload))
     } else {
@@ -108,8 +144,12 @@ async fn dispatch(
 
 /// The emulator of a call that the cluster does not serve. No call is ever forwarded to AWS.
 fn destination(control: &Control, call: &Call) -> Option<(Proof, Service, Arc<Endpoint>)> {
-    let (proof, signing) = Proof::of(call)
-        .filter(|(_, signing)| routes::is_outside(&control.catalog, signing, call))?;
+    let (proof, signing) =
+        Proof::of(call).filter(|(_, signing)| routes::is_outside(control, signing, call))?;
+    let is_dummy = matches!(proof, Proof::Signature | Proof::OldUrl)
+        && local::admits(control, call)
+        && admission::access_key(call).is_some_and(|key| local::is_dummy(control, &key));
+    let proof = if is_dummy { Proof::Dummy } else { proof };
     let region = Some(control.region_of(call)).filter(|region| arn::is_region(region));
     let region = region.unwrap_or_else(|| control.settings.region.clone());
     let service = Service::new(&control.aws, Some(signing), call.header("x-amz-target"), region);
@@ -120,7 +160,7 @@ fn destination(control: &Control, call: &Call) -> Option<(Proof, Service, Arc<En
 
 /// Authorizes, forwards and records a call.
 async fn serve(exchange: &Exchange<'_>, proof: Proof) -> Result<Response, Error> {
-    let Exchange { control, call, caller, .. } = exchange;
+    let Exchange { control, service, call, caller, .. } = exchange;
     if proof == Proof::None {
         let busy = |_| {
             Error::unavailable("Too many unsigned calls are in progress. Try again.".to_owned())
@@ -128,16 +168,22 @@ async fn serve(exchange: &Exchange<'_>, proof: Proof) -> Result<Response, Error>
         let _place = UNSIGNED.try_acquire().map_err(busy)?;
         return forward(exchange, &routes::operation(call).unwrap_or_default()).await;
     }
-    let needs = access::needs(exchange)?;
+    let operation = Forwarded::of(&service.signing, call);
+    let needs = operation.needs(service, call)?;
     // Nobody knows which of an unknown operation's parameters are secrets.
     let recorded = Call { query: String::new(), body: Default::default(), ..call.clone() };
-    let audited = needs[0].audited(&exchange.service.signing);
+    let resource = needs[0].resource.clone().map(|it| it.name);
+    let event = operation.event(&service.signing, call);
+    let audited = event.map(|name| Audited::forwarded(&service.signing, name, resource));
     let work = async {
+        if proof == Proof::Dummy {
+            return exchange.forward().await;
+        }
         signed_by(caller);
         for need in &needs {
             need.check(exchange).await?;
         }
-        forward(exchange, needs[0].action()).await
+        forward(exchange, &operation.action).await
     };
     control.audited((&recorded, request_id()), audited, work).await
 }

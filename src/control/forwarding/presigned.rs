@@ -54,6 +54,16 @@ pub(crate) async fn verify_url(control: &Control, head: &Call) -> Result<Caller,
     if !expires.parse().is_ok_and(|end: i64| control.clock.seconds() <= end) {
         return Err(Error::access_denied("Request has expired"));
     }
+    // As with Version 4, a URL that names no content type accepts any.
+    let kinds = [head.header("content-type").unwrap_or_default(), ""];
+    let is_signed_by = |secret: &str| {
+        kinds.iter().any(|kind| verifies(secret, &signed_text(head, &query, kind), signature))
+    };
+    caller(control, head, (key, query.last("x-amz-security-token")), is_signed_by).await
+}
+
+/// The text that the signature of a URL covers, for this `kind` of content.
+pub(crate) fn signed_text(head: &Call, query: &Query<'_>, kind: &str) -> String {
     let mut fields = BTreeMap::<String, Vec<&str>>::new();
     for (name, value) in query.iter().chain(head.header_pairs()) {
         let values = fields.entry(name.to_ascii_lowercase()).or_default();
@@ -70,11 +80,7 @@ pub(crate) async fn verify_url(control: &Control, head: &Call) -> Result<Caller,
     let resource =
         [s3_path(head).as_str(), if others.is_empty() { "" } else { "?" }, &others.join("&")]
             .concat();
-    let [digest, kind] =
-        ["content-md5", "content-type"].map(|it| head.header(it).unwrap_or_default());
-    let text = |kind| format!("{}\n{digest}\n{kind}\n{expires}\n{own}{resource}", head.method);
-    // As with Version 4, a URL that names no content type accepts any.
-    let is_signed_by =
-        |secret: &str| [kind, ""].iter().any(|it| verifies(secret, &text(*it), signature));
-    caller(control, head, (key, query.last("x-amz-security-token")), is_signed_by).await
+    let digest = head.header("content-md5").unwrap_or_default();
+    let expires = query.last("Expires").unwrap_or_default();
+    format!("{}\n{digest}\n{kind}\n{expires}\n{own}{resource}", head.method)
 }

@@ -1,22 +1,18 @@
 //! Decides whether the cluster or the emulator serves a call, for tools and for functions.
 
+use crate::needs::MAX_NAME;
+use crate::table;
 use crate::wire::host;
 use turnpike_assets::s3::{self, Address};
 use turnpike_aws::client::{Aws, ClusterService};
 use turnpike_catalog::{Catalog, keys};
+use turnpike_control::Control;
 use turnpike_control::wire::Call;
-use turnpike_mapping::query::Query;
 
-/// The operations of the cluster's services that the emulator serves, by parts of their names. Their
-/// resources change no response.
-const OF_EMULATOR: [(&str, &[&str]); 4] = [
-    ("ecr", &[""]),
-    ("logs", &["MetricFilter", "QueryDefinition"]),
-    ("monitoring", &["Dashboard", "InsightRule"]),
-    ("ssm", &["Document", "MaintenanceWindow", "Patch"]),
-];
-/// The operations of Cognito Identity that the cluster serves, by parts of their names.
-const OF_IDENTITIES: [&str; 3] = ["IdentityPoolRoles", "GetCredentials", "PrincipalTag"];
+/// Maximum length of a member's name in a form, in bytes, with each character escaped.
+const MAX_MEMBER: usize = 3 * 64;
+/// Length at which the value of a parameter is cut, in bytes. The rest is still longer than any name.
+const MAX_VALUE: usize = 4 * MAX_NAME;
 
 /// The service that a request is for.
 #[derive(Clone)]
@@ -42,36 +38,37 @@ impl Service {
 }
 
 /// Whether the emulator serves a call. The result may become `true` when the body has arrived.
-pub(crate) fn is_outside(catalog: &Catalog, signing: &str, call: &Call) -> bool {
+pub(crate) fn is_outside(control: &Control, signing: &str, call: &Call) -> bool {
     let name = || operation(call).unwrap_or_default();
     match signing {
-        "s3" => !(has_bucket(catalog, call) || s3::is_of_s3_control(call)),
+        "s3" if control.settings.keeps_buckets && creates_bucket(call) => false,
+        "s3" => !(has_bucket(&control.catalog, call) || s3::is_of_s3_control(call)),
         "events" => false,
-        "cognito-identity" => {
-            name() != "GetId" && !OF_IDENTITIES.iter().any(|it| name().contains(it))
-        }
+        "cognito-identity" => !table::of(signing).kept.has(&name()),
+        "ecr" => operation(call).is_some(),
         // AWS's public parameters, such as the IDs of images.
         "ssm" if name() == "GetParameter" => contains(&call.body, "\"/aws/service/"),
-        _ => match OF_EMULATOR.iter().find(|(service, _)| *service == signing) {
-            Some((_, parts)) => {
-                operation(call).is_some_and(|name| parts.iter().any(|it| name.contains(it)))
-            }
-            None => !ClusterService::exists(signing),
-        },
+        "logs" | "monitoring" | "ssm" => table::of(signing).forwarded.has(&name()),
+        _ => !ClusterService::exists(signing),
     }
+}
+
+fn creates_bucket(call: &Call) -> bool {
+    call.method == "PUT"
+        && Address::parse(&s3_path(call), None)
+            .is_ok_and(|it| s3::path_in_table(call, &it) == "/{}")
 }
 
 /// Whether a call for the emulator may need the cluster's functions or roles.
 pub fn may_concern_cluster(signing: &str, call: &Call) -> bool {
-    let parts: &[&str] = match signing {
-        "s3" => return call.parameter("notification").is_some(),
-        "sns" => &["ubscri", "DeleteTopic"],
-        "events" => &["Rule", "Targets"],
-        "cognito-idp" => &["SignUp"],
-        "cognito-identity" => return true,
-        _ => return false,
-    };
-    operation(call).is_some_and(|name| parts.iter().any(|part| name.contains(part)))
+    match signing {
+        "s3" => call.parameter("notification").is_some(),
+        "cognito-identity" => true,
+        "cognito-idp" | "events" | "sns" => {
+            operation(call).is_some_and(|name| table::of(signing).concern_cluster.has(&name))
+        }
+        _ => false,
+    }
 }
 
 /// Whether the body of a call has the ARN of a function.
@@ -86,23 +83,43 @@ pub(crate) fn contains(body: &[u8], text: &str) -> bool {
 /// The operation that a call names. `None` for REST protocols, and if an emulator could read another
 /// one: moto prefers a parameter `Action` to the header, even in the middle of a JSON body.
 pub(crate) fn operation(call: &Call) -> Option<String> {
-    let in_path = call.path.strip_prefix("/service/").and_then(|it| it.split_once("/operation/"));
-    let is_multipart = call
-        .headers
-        .iter()
-        .any(|(name, it)| name == "content-type" && it.to_ascii_lowercase().contains("multipart"));
-    if (call.path != "/" && in_path.is_none())
-        || is_multipart
-        || call.header("content-encoding").is_some_and(|it| it != "amz-1.0")
-    {
+    if (call.path != "/" && name_in_path(call).is_none()) || is_encoded(call) {
         return None;
     }
-    let targets = call.headers.iter().filter(|(name, _)| name == "x-amz-target");
-    let others = targets.filter_map(|(_, it)| it.rsplit('.').next()).chain(in_path.map(|it| it.1));
-    let mut names = parameters(call, "Action");
-    names.extend(others.map(str::to_owned));
-    names.dedup();
-    names.pop().filter(|name| names.is_empty() && is_operation_name(name))
+    let mut names = names(call);
+    names.next().filter(|first| is_operation_name(first) && names.all(|name| name == *first))
+}
+
+/// All names of operations in a call.
+pub(crate) fn names(call: &Call) -> impl Iterator<Item = String> {
+    let targets = values(call, "x-amz-target").filter_map(|it| it.rsplit('.').next());
+    let in_head = targets.chain(name_in_path(call)).map(str::to_owned);
+    let in_form = pairs(call).filter(|(name, _)| decoded(name, MAX_MEMBER) == "Action");
+    in_head.chain(in_form.map(|(_, value)| decoded(value, MAX_VALUE)))
+}
+
+fn name_in_path(call: &Call) -> Option<&str> {
+    Some(call.path.strip_prefix("/service/")?.split_once("/operation/")?.1)
+}
+
+/// All values of the header with this lowercase name.
+fn values<'c>(call: &'c Call, name: &str) -> impl Iterator<Item = &'c str> {
+    call.headers.iter().filter(move |it| it.0 == name).map(|it| it.1.as_str())
+}
+
+/// Whether any content type of a call has this lowercase text.
+pub(crate) fn has_type(call: &Call, text: &str) -> bool {
+    values(call, "content-type").any(|it| it.to_ascii_lowercase().contains(text))
+}
+
+/// Whether an emulator may unpack the body of a call before it reads the input.
+pub(crate) fn is_encoded(call: &Call) -> bool {
+    has_type(call, "multipart") || values(call, "content-encoding").any(|it| it != "amz-1.0")
+}
+
+/// Whether the body of a call is in S3's chunks.
+pub(crate) fn is_chunked(call: &Call) -> bool {
+    values(call, "x-amz-content-sha256").any(|it| it.starts_with("STREAMING-"))
 }
 
 /// moto converts names to snake case, so it would accept other spellings than a policy has.
@@ -112,16 +129,32 @@ fn is_operation_name(name: &str) -> bool {
         && name.bytes().all(|it| it.is_ascii_alphanumeric())
 }
 
-/// All values of a parameter in the query, and in the body as a form.
-pub(crate) fn parameters(call: &Call, name: &str) -> Vec<String> {
-    let body = String::from_utf8_lossy(&call.body);
-    let pairs = call.query.split('&').chain(body.split('&'));
-    // Only a short name is decoded, because most bodies are not forms.
-    let pairs = pairs
-        .filter(|it| it.find('=').is_some_and(|at| (name.len()..=3 * name.len()).contains(&at)));
-    pairs
-        .filter_map(|pair| Query::parse(&pair.replace(';', "%3B")).last(name).map(str::to_owned))
-        .collect()
+/// The values of the wanted members in the query, and in the body as a form. The member of
+/// `Tags.member.1.Key` is `Tags`.
+pub(crate) fn parameters(
+    call: &Call,
+    is_wanted: impl Fn(&str) -> bool,
+) -> impl Iterator<Item = String> {
+    pairs(call)
+        .filter(move |(name, _)| {
+            decoded(name, MAX_MEMBER).split('.').next().is_some_and(&is_wanted)
+        })
+        .map(|(_, value)| decoded(value, MAX_VALUE))
+}
+
+/// The encoded names and values in the query and the body. Most bodies are not forms, so none is copied.
+fn pairs(call: &Call) -> impl Iterator<Item = (&[u8], &[u8])> {
+    let forms = [call.query.as_bytes(), &call.body].into_iter();
+    forms.flat_map(|form| form.split(|byte| *byte == b'&')).filter_map(|pair| {
+        let at = memchr::memchr(b'=', pair)?;
+        Some((&pair[..at], &pair[at + 1..]))
+    })
+}
+
+/// Decodes at most `limit` bytes of a name or a value in a form.
+fn decoded(bytes: &[u8], limit: usize) -> String {
+    let text = String::from_utf8_lossy(&bytes[..bytes.len().min(limit)]).replace('+', " ");
+    turnpike_mapping::path::decoded(&text).into_owned()
 }
 
 /// The path of a call to S3, starting with its bucket.

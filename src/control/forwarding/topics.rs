@@ -3,8 +3,8 @@
 
 use serde_json::Value;
 
-use crate::access::Need;
 use crate::exchange::{Exchange, whole};
+use crate::needs::Need;
 use crate::wire::Response;
 use turnpike_aws::protocol::xml::{self, Element};
 use turnpike_catalog::Edit;
@@ -14,6 +14,9 @@ use turnpike_events::triggers::{QUEUE_PREFIX, Target, Trigger, is_bridge};
 use turnpike_lambda::bridges::{Bridges, part};
 use turnpike_mapping::query;
 use turnpike_model::json::scalar;
+
+/// Maximum length of a redrive policy, which has only an ARN, in bytes.
+const MAX_REDRIVE_POLICY: usize = 4096;
 
 pub(crate) async fn forward(exchange: &Exchange<'_>, action: &str) -> Result<Response, Error> {
     let (form, bridges) = (Form::read(&exchange.call), exchange.bridges());
@@ -140,6 +143,8 @@ async fn apply(
         return Err(invalid("Delivery protocol [lambda] does not support raw message delivery."));
     } else if name != "RedrivePolicy" {
         return Ok(());
+    } else if value.len() > MAX_REDRIVE_POLICY {
+        return Err(invalid(format!("RedrivePolicy must not exceed {MAX_REDRIVE_POLICY} bytes")));
     }
     let policy: Value = serde_json::from_str(value).unwrap_or_default();
     target.dead_letters = scalar(&policy["deadLetterTargetArn"]);
@@ -148,7 +153,7 @@ async fn apply(
     if !target.has_valid_dead_letters() || is_bridge(queue) || !is_near {
         return Err(invalid("deadLetterTargetArn must be an SQS queue in the topic's region"));
     }
-    Need::new("sqs", "SendMessage", queue.rsplit(':').next().map(str::to_owned))
+    Need::new("sqs", "SendMessage", queue.rsplit(':').next().map(|it| it.to_owned().into()))
         .check(exchange)
         .await
 }

@@ -2,6 +2,8 @@
 //!
 //! Source: "Browser-based uploads using POST", in S3's API reference.
 
+use std::collections::HashSet;
+
 use actix_web::web::Payload;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
@@ -9,7 +11,8 @@ use futures_util::{StreamExt, stream};
 use memchr::memmem::find;
 use serde_json::Value;
 
-use crate::{presigned, routes};
+use crate::{local, presigned, routes};
+use turnpike_assets::s3::MAX_KEY;
 use turnpike_control::access::Need;
 use turnpike_control::bodies::Expected;
 use turnpike_control::wire::{Call, Error};
@@ -20,7 +23,9 @@ use turnpike_model::json::{items, members, scalar, text};
 use turnpike_observe::clock::parse_rfc3339;
 
 /// Maximum size of everything before the file, in bytes: S3's limit.
-const MAX_FIELDS: usize = 20 << 10;
+pub(crate) const MAX_FIELDS: usize = 20 << 10;
+/// The text in a field that stands for the name of the file.
+const FILE_NAME: &str = "${filename}";
 /// The fields that need no condition, and that the emulator does not get.
 const OF_SIGNATURE: [&str; 5] =
     ["awsaccesskeyid", "policy", "signature", "x-amz-signature", "x-amz-security-token"];
@@ -42,12 +47,13 @@ pub(crate) fn boundary(head: &Call) -> Option<&str> {
 }
 
 impl Form {
-    /// Reads the fields before the file. `None` if they are incomplete or malformed.
+    /// Reads the fields before the file. `None` if they are incomplete, malformed or repeated.
     pub(crate) fn parse(body: &[u8], boundary: &str) -> Option<Self> {
         let (body, delimiter) =
             (&body[..body.len().min(MAX_FIELDS)], format!("\r\n--{boundary}\r\n"));
         let (mut rest, mut fields) =
             (body.trim_ascii_start().strip_prefix(&delimiter.as_bytes()[2..])?, Vec::new());
+        let mut names = HashSet::new();
         loop {
             let (headers, content) = rest.split_at(find(rest, b"\r\n\r\n")? + 4);
             let parameters = str::from_utf8(headers).ok()?;
@@ -61,6 +67,9 @@ impl Form {
                 return Some(Self { fields, file_name, file: body.len() - content.len() });
             }
             let (value, next) = content.split_at(find(content, delimiter.as_bytes())?);
+            if !names.insert(name.to_ascii_lowercase()) {
+                return None;
+            }
             fields.push((name, str::from_utf8(value).ok()?.to_owned()));
             rest = &next[delimiter.len()..];
         }
@@ -77,6 +86,10 @@ impl Form {
         let field = |name| self.field(name).unwrap_or_default();
         let (key, scope) =
             field("x-amz-credential").split_once('/').unwrap_or((field("awsaccesskeyid"), ""));
+        // The form can only store an object at the emulator.
+        if local::admits(control, head) && local::is_dummy(control, key) {
+            return Ok(control.iam.root());
+        }
         let is_signed_by = |secret: &str| match scope {
             "" => presigned::verifies(secret, field("policy"), field("signature")),
             _ => {
@@ -88,7 +101,7 @@ impl Form {
     }
 
     /// Checks the policy, and returns the smallest and the largest size that it allows.
-    fn check(&self, bucket: &str, now: i64) -> Result<(u64, u64), String> {
+    pub(crate) fn check(&self, bucket: &str, now: i64) -> Result<(u64, u64), String> {
         let policy =
             BASE64_STANDARD.decode(self.field("policy").unwrap_or_default()).unwrap_or_default();
         let policy: Value = serde_json::from_slice(&policy).unwrap_or_default();
@@ -128,27 +141,43 @@ impl Form {
         }
     }
 
-    /// The fields for the emulator. A repeated field has its first value, which the policy has checked.
-    fn passed(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.fields.iter().filter_map(|(name, _)| {
-            let lowercase = name.to_ascii_lowercase();
-            let is_passed =
-                !OF_SIGNATURE.contains(&lowercase.as_str()) && !lowercase.starts_with("x-ignore-");
-            Some((name.as_str(), self.field(name).filter(|_| is_passed)?))
-        })
+    /// The fields for the emulator.
+    pub(crate) fn passed(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.fields.iter().map(|(name, value)| (name.as_str(), value.as_str())).filter(
+            |(name, _)| {
+                let lowercase = name.to_ascii_lowercase();
+                !OF_SIGNATURE.contains(&lowercase.as_str()) && !lowercase.starts_with("x-ignore-")
+            },
+        )
     }
 
-    /// Writes the form again, so that the emulator cannot read other fields than the node has checked.
-    fn write(&self, boundary: &str, file: &[u8]) -> Bytes {
+    /// Writes the form again up to its file, so that the emulator cannot read other fields than the node
+    /// has checked.
+    pub(crate) fn write(&self, boundary: &str) -> Result<String, Error> {
         let part = format!("--{boundary}\r\nContent-Disposition: form-data; name=");
         let file_name = self.file_name.rsplit(['/', '\\']).next().unwrap_or_default();
-        let fields = self.passed().map(|(name, value)| {
-            format!("{part}\"{name}\"\r\n\r\n{}\r\n", value.replace("${filename}", file_name))
-        });
-        let start =
-            format!("{}{part}\"file\"; filename=\"file\"\r\n\r\n", fields.collect::<String>());
-        [start.as_bytes(), file, format!("\r\n--{boundary}--\r\n").as_bytes()].concat().into()
+        let mut start = String::new();
+        for (name, value) in self.passed() {
+            // The length is a product of two inputs, so it is checked before the value exists.
+            let count = value.matches(FILE_NAME).count();
+            let length = value.len() - count * FILE_NAME.len() + count * file_name.len();
+            if name.eq_ignore_ascii_case("key") && length > MAX_KEY {
+                return Err(Error::told(400, "KeyTooLongError", "Your key is too long"));
+            } else if start.len() + length > MAX_FIELDS {
+                return Err(malformed());
+            }
+            start +=
+                &format!("{part}\"{name}\"\r\n\r\n{}\r\n", value.replace(FILE_NAME, file_name));
+        }
+        start += &format!("{part}\"file\"; filename=\"file\"\r\n\r\n");
+        if start.len() > MAX_FIELDS { Err(malformed()) } else { Ok(start) }
     }
+}
+
+fn malformed() -> Error {
+    let message = "The body is not a form with at most 20 KB of fields before its file. Each field \
+                   must appear only once.";
+    Error::told(400, "MalformedPOSTRequest", message)
 }
 
 /// Reads a form into `call`, and returns the caller who has signed it. The file is read only then.
@@ -158,13 +187,6 @@ pub(crate) async fn read(
     mut payload: Payload,
     expected: Expected,
 ) -> Result<Caller, Error> {
-    let malformed = || {
-        Error::told(
-            400,
-            "MalformedPOSTRequest",
-            "The body is not a form with at most 20 KB of fields before its file.",
-        )
-    };
     let (boundary, mut start) = (boundary(call).unwrap_or_default(), Vec::new());
     let reading = async {
         while start.len() < MAX_FIELDS
@@ -183,6 +205,8 @@ pub(crate) async fn read(
     let checked = form.check(routes::s3_path(call).trim_matches('/'), control.clock.seconds());
     let (least, most) = checked
         .map_err(|why| Error::access_denied(format!("Invalid according to Policy: {why}")))?;
+    let own_boundary = request_id().simple().to_string();
+    let fields = form.write(&own_boundary)?;
     let rest = payload.take(if start.len() < MAX_FIELDS { 0 } else { usize::MAX });
     let body =
         control.bodies.read(stream::iter([Ok(start.into())]).chain(rest), call, expected).await?;
@@ -192,17 +216,18 @@ pub(crate) async fn read(
         let code = if (file.len() as u64) < least { "EntityTooSmall" } else { "EntityTooLarge" };
         return Err(Error::told(400, code, format!("The policy allows {least} to {most} bytes.")));
     }
-    let boundary = request_id().simple().to_string();
-    call.body = Bytes::from_owner(Rewritten { bytes: form.write(&boundary, file), _charged: body });
+    let bytes =
+        [fields.as_bytes(), file, format!("\r\n--{own_boundary}--\r\n").as_bytes()].concat();
+    call.body = Bytes::from_owner(Rewritten { bytes, _charged: body });
     call.headers.retain(|(name, _)| name == "host" || name == "origin");
     call.headers
-        .push(("content-type".to_owned(), format!("multipart/form-data; boundary={boundary}")));
+        .push(("content-type".to_owned(), format!("multipart/form-data; boundary={own_boundary}")));
     Ok(caller)
 }
 
 /// A copy of a body. The original stays charged to the memory budget while the copy exists.
 struct Rewritten {
-    bytes: Bytes,
+    bytes: Vec<u8>,
     _charged: Bytes,
 }
 

@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use crate::exchange::{Exchange, whole};
-use crate::routes;
 use crate::wire::Response;
+use crate::{routes, table};
 use turnpike_catalog::keys;
 use turnpike_control::Control;
 use turnpike_control::wire::aws_json::told;
@@ -66,7 +66,8 @@ pub(crate) async fn forward(exchange: &Exchange<'_>, action: &str) -> Result<Res
     {
         exchange.control.warn(format!("Of the pool's triggers, only {BEFORE} and {AFTER} run."));
     }
-    let pool = if action.ends_with("SignUp") { find_pool(exchange, &input).await? } else { None };
+    let has_triggers = table::of("cognito-idp").concern_cluster.has(action);
+    let pool = if has_triggers { find_pool(exchange, &input).await? } else { None };
     let Some(pool) = pool else { return exchange.forward().await };
     let sign_up = SignUp { exchange, input, pool };
     if action == "SignUp" {

@@ -107,6 +107,10 @@ pub struct Settings {
     pub local_authority: Option<PathBuf>,
     /// Whether calls for other services are forwarded to an emulator.
     pub forwards: bool,
+    /// Whether `CreateBucket` creates a bucket in the cluster although calls are forwarded.
+    pub keeps_buckets: bool,
+    /// Whether programs on this machine may use the emulator through the edge listener without credentials.
+    pub shares_emulator: bool,
     /// The origin that functions' presigned URLs name, unless it is the admin address.
     pub s3_url: Option<PublicUrl>,
     /// The longest that an integration may be told to wait.

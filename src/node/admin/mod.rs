@@ -18,6 +18,7 @@ use std::rc::Rc;
 use actix_http::Request;
 use actix_service::{IntoServiceFactory, Service, ServiceFactory};
 use actix_web::dev::{AppConfig, Extensions, ServiceRequest};
+use actix_web::http::Uri;
 use actix_web::web::{self, Data, Payload};
 use actix_web::{App, HttpMessage, HttpRequest, HttpResponse};
 
@@ -63,6 +64,12 @@ fn prepared(mut request: ServiceRequest) -> ServiceRequest {
         let mut data = Extensions::new();
         data.insert(Https);
         request.add_data_container(Rc::new(data));
+    }
+    let shared = request.app_data::<Data<Shared>>();
+    if shared.is_some_and(|it| turnpike_forwarding::is_for_object(request.request(), &it.control)) {
+        // No route has this path, so the request goes to the services.
+        request.match_info_mut().get_mut().update(&Uri::from_static("/"));
+        return request;
     }
     // Empty segments are ignored, as in the paths of API Gateway's operations.
     let path = request.uri().path();

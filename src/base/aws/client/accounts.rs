@@ -32,6 +32,8 @@ const IDENTIFIERS: [&str; 13] = [
 /// Members whose keys and values the application chooses.
 const PAYLOADS: [&str; 6] =
     ["AuthParameters", "ClientMetadata", "EncryptionContext", "Tags", "payload", "tags"];
+/// Maximum length of an event pattern that is parsed, in bytes. AWS allows 4,096 characters.
+const MAX_PATTERN: usize = 16 << 10;
 
 /// A replacement of one account ID with another.
 #[derive(Clone, Copy)]
@@ -122,7 +124,7 @@ impl Accounts<'_> {
     fn in_value(self, name: &str, value: &mut Value) -> bool {
         match value {
             // The emulator's events carry its own account.
-            Value::String(text) if name == "EventPattern" => {
+            Value::String(text) if name == "EventPattern" && text.len() <= MAX_PATTERN => {
                 let mut pattern: Value = serde_json::from_str(text).unwrap_or_default();
                 let accounts = pattern.get_mut("account").and_then(Value::as_array_mut);
                 let own = accounts.into_iter().flatten().find(|it| **it == self.from);
