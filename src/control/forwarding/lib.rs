@@ -67,7 +67,7 @@ pub fn handle<'r>(
             Some(names) if admits_browsers && head.method == "OPTIONS" => HttpResponse::Ok()
                 .insert_header((header::ACCESS_CONTROL_ALLOW_HEADERS, names))
                 .finish(),
-            _ => dispatch(head, payload, control, client).await,
+            _ => dispatch(head, payload, &control.for_arrival(), client).await,
         };
         if admits_browsers {
             response

@@ -17,6 +17,7 @@ use turnpike_control::access::Need;
 use turnpike_control::bodies::Expected;
 use turnpike_control::wire::{Call, Error};
 use turnpike_control::{Control, request_id};
+use turnpike_http::time_earned;
 use turnpike_iam::Caller;
 use turnpike_identity::sigv4::SigningKey;
 use turnpike_model::json::{items, members, scalar, text};
@@ -196,7 +197,7 @@ pub(crate) async fn read(
         }
         Form::parse(&start, boundary)
     };
-    let form = tokio::time::timeout(Expected::JSON.within, reading)
+    let form = tokio::time::timeout(Expected::JSON.within + time_earned(MAX_FIELDS), reading)
         .await
         .map_err(|_| Error::too_slow())?
         .ok_or_else(malformed)?;

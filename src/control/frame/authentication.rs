@@ -17,6 +17,12 @@ impl Control {
         Self { is_forwarding: true, services: Default::default(), ..self.clone() }
     }
 
+    /// A handle for a call whose head has just arrived. Its signature does not expire during its upload.
+    #[must_use]
+    pub fn for_arrival(&self) -> Self {
+        Self { arrived: Some(self.clock.seconds()), ..self.clone() }
+    }
+
     /// Learns all that the cluster has agreed on before a call, unless it is the root user's: a node
     /// that was cut off must not let in who was deleted meanwhile. To be called between
     /// [`Control::admit`], so that strangers cost the cluster nothing, and
@@ -117,10 +123,11 @@ impl Control {
             }
             other => other,
         })?;
+        let arrived = self.arrived.unwrap_or_else(|| self.clock.seconds());
         if self.is_forwarding {
-            claim.check_time(Service::S3.skew_minutes, self.clock.seconds())?;
+            claim.check_time(Service::S3.skew_minutes, arrived)?;
         } else {
-            claim.check_scope(self.service_of(call)?.signature, self.clock.seconds())?;
+            claim.check_scope(self.service_of(call)?.signature, arrived)?;
         }
         let token = sigv4::session_token(request);
         let credentials = self.iam.credentials(&claim.access_key_id, token.as_deref())?;

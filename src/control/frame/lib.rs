@@ -82,6 +82,8 @@ pub struct Control {
     services: Arc<[frame::Registered]>,
     /// Whether this handle authenticates calls of any service; see [`Control::for_forwarding`].
     is_forwarding: bool,
+    /// The time at which the call of this handle began; see [`Control::for_arrival`].
+    arrived: Option<i64>,
     /// The warnings of the call that this handle belongs to, if there is one.
     warnings: Option<Warnings>,
 }
@@ -229,6 +231,7 @@ impl Control {
             aws_rejections: false,
             services: Arc::default(),
             is_forwarding: false,
+            arrived: None,
             warnings: None,
         }
     }

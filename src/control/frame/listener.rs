@@ -10,10 +10,12 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::future::LocalBoxFuture;
+use tokio::time::{Instant, timeout};
 
 use super::bodies::{self, BODY_DEADLINE, Expected, Format};
 use super::wire::{Answer, Call, Error};
 use super::{Audited, Callers, Control, audit, request_id};
+use turnpike_http::time_earned;
 use turnpike_iam::Caller;
 use turnpike_identity::sigv4::{BodyHash, Refusal, hex_sha256};
 
@@ -38,6 +40,7 @@ pub fn handle<'r>(
     control: &'r Control,
 ) -> LocalBoxFuture<'r, HttpResponse> {
     Box::pin(async move {
+        let control = &control.for_arrival();
         respond(match read(head(request), payload, control).await {
             Ok(call) => control.serve(call).await,
             Err(rejection) => rejection,
@@ -109,11 +112,11 @@ impl Control {
         body: Expected,
     ) -> Result<(), Error> {
         let mut hash = BodyHash::default();
-        let discarding = stream(payload, head, body.limit as u64, |piece| {
+        stream(payload, head, body.limit as u64, |piece| {
             hash.update(piece);
             Ok(())
-        });
-        tokio::time::timeout(body.within, discarding).await.map_err(|_| Error::too_slow())??;
+        })
+        .await?;
         self.verify(head, &hash.finish())?;
         self.catch_up(head).await?;
         audit::signed_by(&self.claimed_caller(head)?);
@@ -136,8 +139,7 @@ pub fn head(request: &HttpRequest) -> Call {
     }
 }
 
-/// Passes a body on piece by piece. It may be as long as `limit`; each piece must come within the
-/// time that a whole body has otherwise.
+/// Passes a body on piece by piece. It may be as long as `limit`, and must keep the minimum rate.
 pub async fn stream(
     payload: &mut Payload,
     head: &Call,
@@ -146,17 +148,20 @@ pub async fn stream(
 ) -> Result<(), Error> {
     bodies::declared_length(head, limit)?;
     let mut length = 0;
-    while let Some(piece) =
-        tokio::time::timeout(BODY_DEADLINE, payload.next()).await.map_err(|_| Error::too_slow())?
-    {
+    let mut time_left = BODY_DEADLINE;
+    loop {
+        let started = Instant::now();
+        let next = timeout(time_left, payload.next()).await.map_err(|_| Error::too_slow())?;
+        let Some(piece) = next else { return Ok(()) };
         let piece = piece.map_err(|_| bodies::unreadable())?;
+        time_left = BODY_DEADLINE
+            .min(time_left.saturating_sub(started.elapsed()) + time_earned(piece.len()));
         length += piece.len() as u64;
         if length > limit {
             return Err(Error::too_large(None, limit));
         }
         take(&piece)?;
     }
-    Ok(())
 }
 
 /// Makes an answer actix-web's, with the headers that every answer has.

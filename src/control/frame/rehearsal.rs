@@ -37,6 +37,7 @@ impl Control {
         mut payload: Payload,
     ) -> LocalBoxFuture<'a, Answer> {
         Box::pin(async move {
+            let arrival = self.for_arrival();
             let result = async {
                 let call = Call { body: self.body(&head, &mut payload).await?, ..head.clone() };
                 let service = self.service_of(&call)?;
@@ -46,7 +47,7 @@ impl Control {
                     return Err(Error::bad_request(format!("{name} cannot be part of a dry run.")));
                 }
                 self.catch_up(&call).await?;
-                let caller = Arc::new(self.authenticate(&call)?);
+                let caller = Arc::new(arrival.authenticate(&call)?);
                 let iam = self.iam.with_catalog(fork.clone(), &self.settings.region);
                 Self { iam, ..self.on_fork(fork) }.context(&call, caller)?.run().await
             };

@@ -21,12 +21,13 @@ use tokio::time::{Instant, timeout};
 use crate::wire::{Call, Error, MAX_BODY};
 pub use cost::Format;
 pub use cost::{check_document, document_values};
+use turnpike_http::time_earned;
 use turnpike_observe::metrics;
 use uploads::{Lease, Uploads};
 
 /// The default budget, in bytes, unless a quarter of the node's memory is less.
 pub const DEFAULT_BUDGET: u64 = 512 << 20;
-/// A body must arrive within this time, not counting the time that it waits for memory.
+/// Time by which a body may fall behind the minimum rate, not counting waits for memory.
 pub(crate) const BODY_DEADLINE: Duration = Duration::from_secs(20);
 /// Maximum time that a call waits for memory at a time.
 const MAX_WAIT: Duration = Duration::from_secs(60);
@@ -73,7 +74,7 @@ pub struct Expected {
     pub format: Format,
     /// Its maximum length, in bytes.
     pub limit: usize,
-    /// The time within which it must arrive.
+    /// The time by which it may fall behind the minimum rate.
     pub within: Duration,
 }
 
@@ -81,7 +82,7 @@ impl Expected {
     /// JSON with the usual limit.
     pub const JSON: Self = Self::new(Format::Json, MAX_BODY);
 
-    /// A body that may take a second longer for each MiB that its limit is above the usual one.
+    /// A body that may fall a second further behind for each MiB that its limit is above the usual one.
     pub const fn new(format: Format, limit: usize) -> Self {
         let more = Duration::from_secs((limit.saturating_sub(MAX_BODY) >> 20) as u64);
         Self { format, limit, within: BODY_DEADLINE.saturating_add(more) }
@@ -193,6 +194,7 @@ impl Bodies {
             // Anything longer is time in which this thread was busy, which is not the client's fault.
             let waited = started.elapsed().min(STALL_CHECK);
             time_left = time_left.checked_sub(waited).ok_or_else(Error::too_slow)?;
+            time_left = expected.within.min(time_left + time_earned(piece.len()));
             if let Some(lease) = &mut lease {
                 lease.check_pace(waited, piece.len(), body.len())?;
             }
