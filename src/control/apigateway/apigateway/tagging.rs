@@ -8,6 +8,7 @@ use turnpike_model::connection::{PASSTHROUGH_TAG, RESUME_TAG};
 use turnpike_model::http::{
     CACHE_TAG, FEATURES_TAG, ResponseCache, RestFeature, TRANSFER_MODE_TAG,
 };
+use turnpike_model::portal::{TLS_AT_PROXY, TLS_TAG};
 use turnpike_model::readings::{LITERAL, PATHS_TAG};
 use turnpike_model::rest::behavior::{BEHAVIOR_TAG, BehaviorVersion};
 use turnpike_model::rest::{
@@ -87,16 +88,44 @@ pub(crate) async fn check_upgraded(
              remove the tag"
         )));
     }
-    for (name, feature) in [
-        (PATHS_TAG, Feature::LITERAL_PATHS),
-        (BEHAVIOR_TAG, Feature::BEHAVIOR_VERSIONS),
-        (TRANSFER_MODE_TAG, Feature::STREAMED_RESPONSES),
-    ] {
+    if changed(BEHAVIOR_TAG).is_some()
+        && let Some(version) = BehaviorVersion::of_tags(tags)
+    {
+        require_version(catalog, version).await?;
+    }
+    for (name, feature) in
+        [(PATHS_TAG, Feature::LITERAL_PATHS), (TRANSFER_MODE_TAG, Feature::STREAMED_RESPONSES)]
+    {
         if changed(name).is_some() {
             catalog.require(feature).await.map_err(Error::conflict)?;
         }
     }
     Ok(())
+}
+
+/// Rejects a behavior version that a member would ignore.
+pub(crate) async fn require_version(
+    catalog: &Catalog,
+    version: BehaviorVersion,
+) -> Result<(), Error> {
+    use BehaviorVersion::{V0_2, V0_2Plus, V0_3, V0_4, V0_5};
+    let feature = match version {
+        V0_2 | V0_2Plus | V0_3 | V0_4 => Feature::BEHAVIOR_VERSIONS,
+        V0_5 => Feature::BEHAVIOR_0_5,
+    };
+    catalog.require(feature).await.map_err(Error::conflict)
+}
+
+/// Checks the tags of a portal. A value that is in `stored` passes, because earlier releases accepted
+/// any value.
+pub(crate) fn check_of_portal(tags: &Strings, stored: &Strings) -> Result<(), Error> {
+    match tags.get(TLS_TAG).filter(|value| Some(*value) != stored.get(TLS_TAG)) {
+        Some(value) if value != TLS_AT_PROXY => Err(Error::bad_request(format!(
+            "Invalid value '{value}' of tag '{TLS_TAG}': expected {TLS_AT_PROXY}. For the default, \
+             remove the tag"
+        ))),
+        _ => Ok(()),
+    }
 }
 
 /// An HTTP API may have these tags: one of them names features.

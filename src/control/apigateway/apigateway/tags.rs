@@ -92,13 +92,17 @@ impl Target<'_> {
         if is_api {
             super::tagging::check_upgraded(&self.control.catalog, &tags, &found.tags).await?;
         }
+        let is_portal = matches!(thing, Taggable::Portal(_));
+        if is_portal {
+            super::tagging::check_of_portal(&tags, &found.tags)?;
+        }
         let is_plan = matches!(thing, Taggable::UsagePlan(_));
         if is_plan {
             check_of_usage_plan(&tags, &found.tags)?;
         }
         if tags != found.tags {
             let index = self.commit((found.retag)(tags)).await?;
-            if is_api || is_stage || is_plan {
+            if is_api || is_stage || is_plan || is_portal {
                 self.control.settle(index).await;
             }
             if let Taggable::UsagePlan(plan) = &thing {

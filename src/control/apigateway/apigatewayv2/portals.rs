@@ -52,6 +52,7 @@ impl Target<'_> {
             tags: tagging::read(self.body)?,
             ..Portal::default()
         };
+        tagging::check_of_portal(&portal.tags, &Strings::new())?;
         let edit = self.apply_to_portal(&mut portal)?;
         self.read(|documents| {
             room_in("An account", documents, &keys::portals(), "portals", MAX_PORTALS)

@@ -24,7 +24,12 @@ pub(super) async fn copy_behavior(run: &Run<'_>, item: &Item, place: &Place) -> 
     }
     let source = run.source.get(GATEWAY, &behavior_path(place)).await?;
     let version = &source["version"];
-    set_behavior(run, place, text(version)).await?;
+    // A cluster with nodes of 0.4.0 rejects later versions, but can serve the API.
+    if BehaviorVersion::parse(text(version)) > Some(BehaviorVersion::V0_4) {
+        set_behavior_or_warn(run, item, place, text(version)).await?;
+    } else {
+        set_behavior(run, place, text(version)).await?;
+    }
     let others = items(&source["stages"]).iter().filter(|stage| stage["version"] != *version);
     let others: Vec<_> = others.map(|stage| text(&stage["stage"]).to_owned()).collect();
     if !others.is_empty() {
@@ -51,10 +56,19 @@ async fn keep_behavior_of_0_3(run: &Run<'_>, item: &Item, place: &Place) -> Resu
         return Ok(());
     }
     // Only a warning, because a migration between clusters of 0.3.0 needed no such permission.
-    if let Err(error) = set_behavior(run, place, "0.3").await {
+    set_behavior_or_warn(run, item, place, "0.3").await
+}
+
+async fn set_behavior_or_warn(
+    run: &Run<'_>,
+    item: &Item,
+    place: &Place,
+    version: &str,
+) -> Result<()> {
+    if let Err(error) = set_behavior(run, place, version).await {
         let error = error.downcast::<Rejected>()?;
         let advice =
-            format!("Run `turnpike upgrade api {} --to 0.3`, and deploy the API.", place.id);
+            format!("Run `turnpike upgrade api {} --to {version}`, and deploy the API.", place.id);
         item.report(Level::Warning, format!("The behavior version did not move: {error}"), &advice);
     }
     Ok(())
