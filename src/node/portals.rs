@@ -1,11 +1,12 @@
 //! Takes the requests for portals' host names off a listener, before any other route sees them.
 
+use std::io::ErrorKind;
 use std::net::{IpAddr, Ipv4Addr};
 use std::rc::Rc;
 use std::sync::Arc;
-use std::time::Duration;
 
 use actix_http::HttpMessage;
+use actix_http::error::PayloadError;
 use actix_web::body::BoxBody;
 use actix_web::http::header::{COOKIE, HOST, HeaderMap, HeaderName, HeaderValue};
 use actix_web::http::uri::Authority;
@@ -23,10 +24,10 @@ use turnpike_model::portal_site::parse_default_host;
 use turnpike_observe::metrics::count_portal_request;
 use turnpike_portal::{Address, Directory, Request, Response};
 
-/// Timeout for the whole body of a request.
-const BODY_TIMEOUT: Duration = Duration::from_secs(10);
 /// Tells browsers to use only TLS for a year.
 const STRICT_TRANSPORT: &str = "max-age=31536000";
+const USE_HTTPS: &str = "Use HTTPS. If a proxy terminates TLS, it must send X-Forwarded-Proto, or the \
+                         portal needs the tag turnpike:tls=proxy.";
 
 /// The portals of a node. Cheap to clone.
 #[derive(Clone)]
@@ -90,17 +91,15 @@ impl Sites {
         is_secure: bool,
     ) -> Response {
         let reported = request.extensions().get::<Caller>().and_then(|it| it.is_secure);
-        let (mut is_secure, own) = (reported.unwrap_or(is_secure), self.secure_origin(&address));
+        let own = self.secure_origin(&address);
+        let is_secure = reported.unwrap_or_else(|| {
+            let claimed = own.as_ref().and_then(|_| claims_tls(request.headers(), authority));
+            is_secure || claimed.unwrap_or_else(|| self.directory.has_tls_proxy(&address))
+        });
         if let Some(own) = own.as_ref().filter(|_| !is_secure) {
-            // Behind a proxy that is not trusted, a redirect would never end. A client that lies
-            // exposes only its own request, and no page can make a browser send the header.
-            let claimed = request.headers().get("x-forwarded-proto").filter(|_| reported.is_none());
-            if !claimed.is_some_and(|it| it.as_bytes().eq_ignore_ascii_case(b"https")) {
-                let target = request.uri().path_and_query().map_or("/", |it| it.as_str());
-                return Response::plain(StatusCode::PERMANENT_REDIRECT, "Use HTTPS.")
-                    .with_header("location", &format!("{own}{target}"));
-            }
-            is_secure = true;
+            let target = request.uri().path_and_query().map_or("/", |it| it.as_str());
+            return Response::plain(StatusCode::PERMANENT_REDIRECT, USE_HTTPS)
+                .with_header("location", &format!("{own}{target}"));
         }
         let response = match read(request, authority, is_secure).await {
             Ok(request) => self.page(address, request).await,
@@ -139,14 +138,24 @@ impl Sites {
     }
 }
 
+/// Whether the client used TLS according to its headers, if they tell. Without this, a redirect behind
+/// a proxy that is not trusted would never end. A client that lies exposes only its own request, and
+/// no page can make a browser send these headers.
+fn claims_tls(headers: &HeaderMap, authority: &Authority) -> Option<bool> {
+    if let Some(scheme) = headers.get("x-forwarded-proto") {
+        return Some(scheme.as_bytes().eq_ignore_ascii_case(b"https"));
+    }
+    // Browsers send fetch metadata only to `https` addresses and to their own machine.
+    let is_local = authority.host().trim_end_matches('.').ends_with(".localhost");
+    (headers.contains_key("sec-fetch-site") && !is_local).then_some(true)
+}
+
 async fn read(
     mut request: actix_http::Request,
     authority: &Authority,
     is_secure: bool,
 ) -> Result<Request, Response> {
-    let late = |_| Response::plain(StatusCode::REQUEST_TIMEOUT, "The request's body timed out.");
-    let body = tokio::time::timeout(BODY_TIMEOUT, body(request.take_payload()));
-    let body = body.await.map_err(late)??;
+    let body = body(request.take_payload()).await?;
     let caller = request.extensions().get::<Caller>().copied();
     let (scheme, usual) = if is_secure { ("https", 443) } else { ("http", 80) };
     let port = authority.port_u16().filter(|port| *port != usual);
@@ -170,9 +179,7 @@ async fn read(
 async fn body(mut payload: actix_http::Payload) -> Result<Bytes, Response> {
     let mut body = BytesMut::new();
     while let Some(piece) = payload.next().await {
-        let broken =
-            |_| Response::plain(StatusCode::BAD_REQUEST, "The request's body is incomplete.");
-        let piece = piece.map_err(broken)?;
+        let piece = piece.map_err(unread)?;
         if body.len() + piece.len() > Request::MAX_BODY {
             let message = format!("The request's body exceeds {} bytes.", Request::MAX_BODY);
             return Err(Response::plain(StatusCode::PAYLOAD_TOO_LARGE, &message));
@@ -180,6 +187,17 @@ async fn body(mut payload: actix_http::Payload) -> Result<Bytes, Response> {
         body.extend_from_slice(&piece);
     }
     Ok(body.freeze())
+}
+
+/// The response to a body that could not be read.
+fn unread(error: PayloadError) -> Response {
+    match error {
+        PayloadError::Io(cause) if cause.kind() == ErrorKind::TimedOut => {
+            Response::plain(StatusCode::REQUEST_TIMEOUT, "The request's body timed out.")
+        }
+        PayloadError::Io(cause) if cause.kind() == ErrorKind::OutOfMemory => busy(),
+        _ => Response::plain(StatusCode::BAD_REQUEST, "The request's body is incomplete."),
+    }
 }
 
 /// Browsers send a host's cookies to all of its ports. Each remaining cookie gets its own field.

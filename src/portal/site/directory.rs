@@ -26,6 +26,8 @@ struct Inner {
 struct Hosts {
     /// The IDs of all portals, published or not.
     portals: Vec<String>,
+    /// The IDs of the portals behind a proxy that terminates TLS without reporting it.
+    behind_tls_proxy: Vec<String>,
     sites: Vec<Arc<Served>>,
 }
 
@@ -54,6 +56,12 @@ impl Directory {
     #[inline]
     pub fn find(&self, host: &str) -> Option<Address> {
         if self.0.has_portals.load(Ordering::Acquire) { self.look_up(host) } else { None }
+    }
+
+    /// Whether a request for this address counts as HTTPS if it states no scheme.
+    pub fn has_tls_proxy(&self, address: &Address) -> bool {
+        let hosts = self.0.hosts.load();
+        address.0.as_ref().is_some_and(|site| hosts.behind_tls_proxy.contains(&site.portal))
     }
 
     fn look_up(&self, host: &str) -> Option<Address> {
@@ -90,6 +98,7 @@ impl Directory {
                     .sites
                     .push(kept.unwrap_or_else(|| Arc::new(Served { portal, slot, release })));
             }
+            hosts.behind_tls_proxy.extend(portal.has_tls_proxy().then(|| portal.id.clone()));
             hosts.portals.push(portal.id);
         }
         Ok(hosts)
