@@ -18,9 +18,11 @@ use crate::endpoint::Admin;
 use crate::output::{self, Output};
 use crate::remote::{Remote, STATUS};
 use crate::{block_on, serve};
+use turnpike_control::bodies::DEFAULT_BUDGET;
 use turnpike_model::json::{items, text};
 use turnpike_upgrade::{
-    Evidence, Finding, Inventory, MemberProblems, Outbound, Release, Severity, Subject,
+    CatalogBudget, Evidence, Finding, Inventory, MemberProblems, NodeSettings, Outbound, Release,
+    Severity, Subject,
 };
 
 /// The exit status if a finding needs action. A failure of the check itself has the status 1.
@@ -43,6 +45,9 @@ pub(super) struct Arguments {
     /// Exit with status 0 even if a finding needs action.
     #[arg(long)]
     accept_findings: bool,
+    /// Memory of the smallest node, from which default budgets follow [default: this machine's].
+    #[arg(long, value_name = "MIB", value_parser = clap::value_parser!(u64).range(1..1 << 30))]
+    node_memory_mib: Option<u64>,
     /// Output format.
     #[arg(long, value_enum, default_value_t = Output::Table)]
     output: Output,
@@ -78,7 +83,7 @@ pub(super) fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
 
 /// Prints the findings, and returns whether one needs action.
 async fn check(arguments: Arguments) -> anyhow::Result<bool> {
-    let Arguments { backup, if_older, output, node, serve, .. } = arguments;
+    let Arguments { backup, if_older, node_memory_mib, output, node, serve, .. } = arguments;
     let mut listeners = vec![serve.admin, serve.metrics, serve.cluster];
     listeners.extend(serve.tls_admin.into_iter().chain(serve.tls_metrics));
     let mut releases = Vec::new();
@@ -110,15 +115,10 @@ async fn check(arguments: Arguments) -> anyhow::Result<bool> {
     };
     releases.push(contents.release);
     let from = releases.into_iter().min_by_key(|it| Release::of(it)).unwrap_or_default();
-    let outbound = Outbound {
-        reaches_private_apis: serve.outbound.integrations_reach_private_apis,
-        destinations: serve.outbound.destinations(),
-        listeners: Some(listeners),
-    };
+    let nodes = node_settings(*serve, node_memory_mib, listeners);
     let (origins, release) = (contents.evidence.origins().unwrap_or_default(), Release::of(&from));
     let findings =
-        turnpike_upgrade::check(&contents.inventory, &origins, release, &outbound, &problems)
-            .await?;
+        turnpike_upgrade::check(&contents.inventory, &origins, release, &nodes, &problems).await?;
     let urgent = findings.iter().filter(|it| it.severity < Severity::Notice).count();
     // 0.2.0 reports the version 0.1.0.
     let from = if release == Release::V0_2 { "0.2.0 or earlier" } else { &from };
@@ -132,6 +132,35 @@ async fn check(arguments: Arguments) -> anyhow::Result<bool> {
         ),
     )?;
     Ok(urgent > 0)
+}
+
+fn node_settings(
+    serve: serve::Arguments,
+    memory_mib: Option<u64>,
+    listeners: Vec<SocketAddr>,
+) -> NodeSettings {
+    // The defaults of both budgets follow a quarter of the node's memory.
+    let quarter = memory_mib.map_or_else(serve::memory_for_bodies, |mib| (mib << 20) / 4);
+    NodeSettings {
+        is_public_url_secure: serve.public_url.map(|url| url.endpoint("api").scheme == "https"),
+        has_tls: serve.tls_gateway.is_some(),
+        has_trusted_proxies: !serve.trusted_proxies.is_empty(),
+        has_proxy_protocol: serve.proxy_protocol,
+        has_lower_control_budget: serve.control_bodies_mib.is_none() && quarter < DEFAULT_BUDGET,
+        catalog_budget: match (serve.catalog_mib, memory_mib) {
+            (Some(mib), _) => CatalogBudget::Stated(mib << 20),
+            (None, Some(_)) => CatalogBudget::Stated(quarter),
+            (None, None) => CatalogBudget::Assumed(quarter),
+        },
+        has_emulator: serve.aws_endpoint.is_some(),
+        keeps_buckets: serve.keep_buckets,
+        further_actions: turnpike_forwarding::further_actions(),
+        outbound: Outbound {
+            reaches_private_apis: serve.outbound.integrations_reach_private_apis,
+            destinations: serve.outbound.destinations(),
+            listeners: Some(listeners),
+        },
+    }
 }
 
 fn member_problems(status: &Value) -> MemberProblems {

@@ -38,7 +38,7 @@ pub struct Subject {
     pub kind: &'static str,
     /// The ID, or the name of something without an ID.
     pub id: String,
-    /// The name of an API.
+    /// The name of an API or a portal.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
     /// The affected parts, such as routes. They never quote a URI, which may contain a secret.
@@ -60,6 +60,12 @@ pub(crate) struct Rule<'a> {
     pub(crate) remedy: &'a str,
 }
 
+impl<'a> Rule<'a> {
+    pub(crate) const fn notice(check: &'static str, message: &'a str, remedy: &'a str) -> Self {
+        Self { check, severity: Severity::Notice, message, remedy }
+    }
+}
+
 /// The details of each subject.
 type Subjects = BTreeMap<Subject, BTreeSet<String>>;
 
@@ -77,6 +83,22 @@ impl Findings {
     ) {
         let key = (rule.severity, rule.check, rule.message.to_owned(), rule.remedy.to_owned());
         self.0.entry(key).or_default().entry(subject).or_default().extend(details);
+    }
+
+    /// Adds a subject only if it has affected parts.
+    pub(crate) fn add_parts(
+        &mut self,
+        rule: Rule<'_>,
+        subject: Subject,
+        parts: impl IntoIterator<Item = String>,
+    ) {
+        for part in parts {
+            self.add(rule, subject.clone(), [part]);
+        }
+    }
+
+    pub(crate) fn has(&self, severity: Severity) -> bool {
+        self.0.keys().any(|(found, ..)| *found == severity)
     }
 
     /// The findings, by severity and then by the name of the check.

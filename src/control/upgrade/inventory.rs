@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::ops::Bound;
 
+use crate::document_memory::DocumentMemory;
 use turnpike_catalog::{Document, Key, Prefix, keys};
 use turnpike_cluster::Cluster;
 
@@ -19,17 +20,30 @@ pub struct Inventory {
     documents: BTreeMap<String, Vec<u8>>,
     /// The size of the deployments that were passed to `add`, in bytes.
     pub(crate) deployment_bytes: usize,
+    /// The memory that a node needs for all documents that were passed to `add`.
+    pub(crate) memory: DocumentMemory,
+    /// The names of the cluster's buckets.
+    pub(crate) buckets: BTreeSet<String>,
 }
 
 impl Inventory {
     /// Keeps a document if the check reads it. Deployments may be left out; see [`Self::missing`].
     pub fn add(&mut self, key: &str, value: &[u8]) {
+        self.memory.add(key, value);
         let is_read = match key.split('/').collect::<Vec<_>>()[..] {
             ["restapis" | "apis", _, "snapshots", _] => {
                 self.deployment_bytes += value.len();
                 self.deployment_bytes <= MAX_UNCONFIRMED
             }
+            ["buckets", name] => {
+                self.buckets.insert(name.to_owned());
+                false
+            }
             ["throttling"]
+            | ["acls", "stages", _]
+            | ["balancers", "loadbalancers" | "groups", _]
+            | ["balancertags" | "portals", _]
+            | ["sales", "portals", _]
             | ["acls", "resources", "webacl" | "rulegroup" | "regexpatternset", _]
             | ["restapis" | "apis" | "domainnames" | "functions", _]
             | ["restapis" | "apis", _, "stages", _]
@@ -92,6 +106,11 @@ impl Inventory {
 
     pub(crate) fn get<T: Document>(&self, key: &Key<T>) -> io::Result<Option<T>> {
         self.documents.get(key.as_str()).map(|value| decode(key.as_str(), value)).transpose()
+    }
+
+    /// The stored size of a document, in bytes.
+    pub(crate) fn size<T>(&self, key: &Key<T>) -> usize {
+        self.documents.get(key.as_str()).map_or(0, Vec::len)
     }
 
     /// The documents directly under a prefix.

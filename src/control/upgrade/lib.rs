@@ -4,15 +4,24 @@
 //! lists what will behave differently. Both read plain documents, so a backup gives the same results
 //! as a running node.
 
+mod actions;
+mod backends;
+mod budget;
+mod document_memory;
 mod evidence;
 mod findings;
+mod guards;
+mod holders;
 mod inventory;
 mod members;
+mod nodes;
 mod permissions;
+mod portals;
 mod release;
 mod roles;
 mod served;
 mod settings;
+mod stages;
 mod stopped;
 mod versions;
 
@@ -20,6 +29,7 @@ pub use evidence::Evidence;
 pub use findings::{Finding, Severity, Subject};
 pub use inventory::Inventory;
 pub use members::MemberProblems;
+pub use nodes::{CatalogBudget, NodeSettings};
 pub use release::Release;
 pub use stopped::Outbound;
 pub use versions::affected_routes;
@@ -33,7 +43,7 @@ pub async fn check(
     inventory: &Inventory,
     origins: &Origins,
     release: Release,
-    outbound: &Outbound,
+    nodes: &NodeSettings,
     members: &MemberProblems,
 ) -> std::io::Result<Vec<Finding>> {
     let mut findings = Findings::default();
@@ -41,9 +51,22 @@ pub async fn check(
     settings::check(inventory, release, &mut findings)?;
     members::check(members, release, &mut findings);
     if release < Release::V0_3 {
-        stopped::check(inventory, outbound, &mut findings).await?;
+        stopped::check(inventory, &nodes.outbound, &mut findings).await?;
         permissions::check(inventory, &mut findings)?;
     }
+    if release == Release::V0_3 {
+        backends::check(inventory, nodes, &mut findings)?;
+    }
+    if release < Release::V0_4 {
+        guards::check(inventory, &mut findings)?;
+        budget::check(inventory, nodes.catalog_budget, &mut findings)?;
+    }
+    if release <= Release::V0_4 {
+        portals::check(inventory, release, nodes, &mut findings)?;
+        stages::check(inventory, origins, release, &mut findings)?;
+        actions::check(inventory, release, nodes, &mut findings)?;
+    }
+    nodes::check(inventory, release, nodes, &mut findings);
     Ok(findings.sorted())
 }
 

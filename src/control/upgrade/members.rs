@@ -8,7 +8,8 @@ const DOWN_MEMBERS: Rule<'_> = Rule {
     severity: Severity::Notice,
     message: "The upgraded nodes cannot ask a member that is down for its release. They may reject \
               features that it supports, or accept features that it would ignore.",
-    remedy: "Start the member with the new release, or remove it with `turnpike cluster remove`.",
+    remedy: "Start the member with the new release, or remove it with `turnpike cluster remove`. \
+             Also remove a voter that lost its data and was replaced.",
 };
 const LEARNERS_WITHOUT_VOTERS: Rule<'_> = Rule {
     check: "learners-without-voters",

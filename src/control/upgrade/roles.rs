@@ -4,11 +4,10 @@ use std::collections::HashMap;
 use std::io;
 
 use crate::findings::{Findings, Rule, Severity};
+use crate::holders::HeldPolicies;
 use crate::inventory::Inventory;
 use crate::served::Served;
 use turnpike_catalog::keys;
-use turnpike_iam::managed;
-use turnpike_identity::policy::{AccessRequest, Decision, Policy};
 use turnpike_mapping::uri::Uri;
 use turnpike_model::rest::Strings;
 
@@ -20,26 +19,19 @@ const ROLES: Rule<'_> = Rule {
 };
 
 /// The policies of the cluster's roles, by name. A role that does not trust the gateway has none.
-pub(crate) struct Roles(HashMap<String, Vec<Policy>>);
+pub(crate) struct Roles(HashMap<String, HeldPolicies>);
 
 impl Roles {
     pub(crate) fn of(inventory: &Inventory) -> io::Result<Self> {
         let mut all = HashMap::new();
         for role in inventory.list(&keys::roles())? {
-            let mut documents: Vec<String> = role.policies.inline.into_values().collect();
-            for arn in &role.policies.attached {
-                let (partition, name) = (arn.split(':').nth(1), arn.rsplit('/').next());
-                let policy = match managed::policy(partition.unwrap_or_default(), arn) {
-                    Some(policy) => Some(policy),
-                    None => inventory.get(&keys::managed_policy(name.unwrap_or_default()))?,
-                };
-                documents.extend(policy.and_then(|it| it.default_document().map(str::to_owned)));
-            }
             let trusts =
                 ["apigateway.amazonaws.com", "\"*\""].iter().any(|it| role.trust.contains(it));
-            let parse = |text: &String| Policy::parse(&serde_json::from_str(text).ok()?).ok();
-            let policies = documents.iter().filter(|_| trusts).filter_map(parse);
-            all.insert(role.name.to_string(), policies.collect());
+            let mut held = HeldPolicies::default();
+            if trusts {
+                held.add(inventory, &role.policies)?;
+            }
+            all.insert(role.name.to_string(), held);
         }
         Ok(Self(all))
     }
@@ -71,15 +63,8 @@ impl Roles {
         let [uri, role] = [uri, role].map(|text| Uri::compile(text, variables).render(|_| None));
         let function = uri.split_once(":lambda:path/")?.1.split_once("/functions/")?.1;
         let name = role.split_once(":role/")?.1.rsplit('/').next()?;
-        let request = AccessRequest {
-            action: "lambda:InvokeFunction",
-            resource: function.split('/').next()?,
-            also_in: None,
-            context: &|_| Vec::new(),
-        };
-        let decisions: Vec<_> = self.0.get(name)?.iter().map(|it| it.decide(&request)).collect();
         let is_allowed =
-            decisions.contains(&Decision::Allowed) && !decisions.contains(&Decision::ExplicitDeny);
+            self.0.get(name)?.allows("lambda:InvokeFunction", function.split('/').next()?);
         (!is_allowed).then(|| name.to_owned())
     }
 }

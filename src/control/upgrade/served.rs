@@ -1,13 +1,16 @@
 //! The deployments that stages serve, in one form for all three kinds of API.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::io;
 
 use crate::findings::Subject;
 use crate::inventory::Inventory;
 use turnpike_catalog::keys;
+use turnpike_mapping::guards::MethodGuard;
+use turnpike_mapping::uri::Uri;
 use turnpike_model::http::{self, AuthorizationType, Protocol, RouteKey};
 use turnpike_model::id::{ApiId, StageName};
+use turnpike_model::readings::PathReading;
 use turnpike_model::rest::behavior::BehaviorVersion;
 use turnpike_model::rest::{
     self, Authorizer, DomainName, EndpointType, Integration, IntegrationType, Strings, Verb,
@@ -24,6 +27,21 @@ pub(crate) struct Served {
     pub(crate) is_private: bool,
     pub(crate) has_cache: bool,
     pub(crate) compresses: bool,
+    pub(crate) is_websocket_api: bool,
+    pub(crate) stage_tags: Strings,
+    /// The stored size of the deployment.
+    pub(crate) snapshot_bytes: usize,
+    /// Whether guards consult the other readings of a path.
+    pub(crate) has_path_readings: bool,
+    /// The protection of the routes, for each of the `variable_sets`.
+    pub(crate) guards: Vec<Vec<MethodGuard>>,
+    /// The resource policy.
+    pub(crate) policy: Option<String>,
+    /// Whether a route has the authorization `AWS_IAM`.
+    pub(crate) has_signed_routes: bool,
+    pub(crate) has_default_route: bool,
+    /// The keys of the routes that require an API key, with or without an integration.
+    pub(crate) keyed_routes: HashSet<String>,
     /// The stage's variables, followed by the canary's.
     pub(crate) variable_sets: Vec<Strings>,
     pub(crate) routes: Vec<Route>,
@@ -44,7 +62,42 @@ pub(crate) struct Route {
     pub(crate) matches_preflights: bool,
 }
 
+impl Route {
+    fn of_http(api: &http::Api, route: &http::Route, target: &http::Integration) -> Self {
+        let is_function = target.kind == IntegrationType::AwsProxy && target.subtype.is_none();
+        let is_for_any =
+            RouteKey::parse(&route.key).is_some_and(|it| it.as_method().0 == Verb::Any);
+        Self {
+            integration: Integration {
+                transfer_mode: api.transfer_mode_of(target),
+                ..target.as_rest()
+            },
+            has_v1_events: api.protocol == Protocol::Http
+                && is_function
+                && target.payload_format_version == "1.0",
+            matches_preflights: api.cors.is_some()
+                && is_for_any
+                && route.authorization == AuthorizationType::None,
+            key: route.key.clone(),
+        }
+    }
+
+    /// Whether the route has an HTTP backend.
+    pub(crate) fn is_http(&self) -> bool {
+        matches!(self.integration.kind, IntegrationType::Http | IntegrationType::HttpProxy)
+    }
+}
+
 impl Served {
+    /// The constant start of the URI of a route's HTTP backend, for each of the `variable_sets`.
+    pub(crate) fn uris(&self, route: &Route) -> Vec<String> {
+        let Some(uri) = route.integration.uri.as_deref().filter(|_| route.is_http()) else {
+            return Vec::new();
+        };
+        let start = |variables| Uri::compile(uri, variables).constant_start().to_owned();
+        self.variable_sets.iter().map(start).collect()
+    }
+
     /// The API, as the subject of a finding.
     pub(crate) fn subject(&self) -> Subject {
         Subject { name: Some(self.name.clone()), ..Subject::new("api", &self.api) }
@@ -55,12 +108,24 @@ impl Served {
         format!("stage {}: {part}", self.stage)
     }
 
-    fn of_rest(snapshot: rest::Snapshot, stage: &rest::Stage) -> Self {
+    fn of_rest(
+        snapshot: rest::Snapshot,
+        stage: &rest::Stage,
+        api_tags: &Strings,
+        snapshot_bytes: usize,
+    ) -> Self {
+        let variable_sets = stage.served().variable_sets();
+        let guards =
+            variable_sets.iter().map(|it| MethodGuard::of_methods(&snapshot, it)).collect();
         let rest::Snapshot { api, resources, models, authorizers, .. } = snapshot;
         let mut routes = Vec::new();
+        let mut keyed_routes = HashSet::new();
+        let mut has_signed_routes = false;
         for resource in resources {
             routes.extend(resource.methods.into_iter().filter_map(|method| {
                 let key = format!("{} {}", method.verb, resource.path);
+                keyed_routes.extend(method.api_key_required.then(|| key.clone()));
+                has_signed_routes |= method.authorization_type == rest::AuthorizationType::AwsIam;
                 let integration = method.integration?;
                 Some(Route { key, integration, has_v1_events: false, matches_preflights: false })
             }));
@@ -69,39 +134,43 @@ impl Served {
             behavior: BehaviorVersion::stated(api.behavior, &api.tags),
             is_http_api: false,
             is_private: api.endpoint.kind == EndpointType::Private,
-            has_cache: stage.cache_cluster_enabled,
+            has_cache: stage.cache_cluster_enabled
+                && stage.method_settings.values().any(|it| it.caching_enabled),
             compresses: api.minimum_compression_size.is_some(),
             api: api.id,
             name: api.name,
             stage: stage.name.clone(),
-            variable_sets: stage.served().variable_sets(),
+            stage_tags: stage.tags.clone(),
+            is_websocket_api: false,
+            snapshot_bytes,
+            has_path_readings: PathReading::of_tags(api_tags) != PathReading::Literal,
+            guards,
+            policy: api.policy,
+            has_signed_routes,
+            has_default_route: false,
+            keyed_routes,
+            variable_sets,
             routes,
             authorizers: authorizers.into_iter().map(|it| (it, false)).collect(),
             models: models.into_iter().filter_map(|it| Some((it.name, it.schema?))).collect(),
         }
     }
 
-    fn of_http(snapshot: http::Snapshot, stage: &http::Stage) -> Self {
+    fn of_http(
+        snapshot: http::Snapshot,
+        stage: &http::Stage,
+        api_tags: &Strings,
+        snapshot_bytes: usize,
+    ) -> Self {
+        let variable_sets = stage.served().variable_sets();
+        let guards = variable_sets.iter().map(|it| MethodGuard::of_routes(&snapshot, it)).collect();
         let http::Snapshot { api, routes, integrations, authorizers, models } = snapshot;
         let is_http_api = api.protocol == Protocol::Http;
         let integrations: HashMap<_, _> =
             integrations.iter().map(|it| (&it.integration.id, &it.integration)).collect();
-        let routes = routes.into_iter().filter_map(|http::SnapshotRoute { route, .. }| {
-            let target = *integrations.get(route.target.as_ref()?)?;
-            let is_function = target.kind == IntegrationType::AwsProxy && target.subtype.is_none();
-            let is_for_any =
-                RouteKey::parse(&route.key).is_some_and(|it| it.as_method().0 == Verb::Any);
-            Some(Route {
-                integration: Integration {
-                    transfer_mode: api.transfer_mode_of(target),
-                    ..target.as_rest()
-                },
-                has_v1_events: is_http_api && is_function && target.payload_format_version == "1.0",
-                matches_preflights: api.cors.is_some()
-                    && is_for_any
-                    && route.authorization == AuthorizationType::None,
-                key: route.key,
-            })
+        let all = || routes.iter().map(|it| &it.route);
+        let routes = all().filter_map(|route| {
+            Some(Route::of_http(&api, route, integrations.get(route.target.as_ref()?)?))
         });
         let authorizer = |it: &http::Authorizer| {
             (it.as_rest(), is_http_api && it.payload_format_version.as_deref() == Some("1.0"))
@@ -113,7 +182,17 @@ impl Served {
             has_cache: is_http_api && stage.tags.contains_key(http::CACHE_TAG),
             compresses: false,
             stage: stage.name.clone(),
-            variable_sets: stage.served().variable_sets(),
+            stage_tags: stage.tags.clone(),
+            is_websocket_api: !is_http_api,
+            snapshot_bytes,
+            has_path_readings: is_http_api
+                && PathReading::of_tags(api_tags) != PathReading::Literal,
+            guards,
+            policy: None,
+            has_signed_routes: all().any(|it| it.authorization == AuthorizationType::AwsIam),
+            has_default_route: all().any(|it| it.key == http::DEFAULT),
+            keyed_routes: all().filter(|it| it.api_key_required).map(|it| it.key.clone()).collect(),
+            variable_sets,
             routes: routes.collect(),
             authorizers: authorizers.iter().map(authorizer).collect(),
             models: models.into_iter().map(|it| (it.name, it.schema)).collect(),
@@ -129,8 +208,9 @@ impl Inventory {
         for api in self.list(&keys::rest_apis())? {
             for stage in self.list(&keys::stages(&api.id))? {
                 for id in stage.served().deployments() {
-                    if let Some(snapshot) = self.get(&keys::snapshot(&api.id, id))? {
-                        visit(&Served::of_rest(snapshot, &stage));
+                    let key = keys::snapshot(&api.id, id);
+                    if let Some(snapshot) = self.get(&key)? {
+                        visit(&Served::of_rest(snapshot, &stage, &api.tags, self.size(&key)));
                     }
                 }
             }
@@ -138,13 +218,29 @@ impl Inventory {
         for api in self.list(&keys::apis())? {
             for stage in self.list(&keys::api_stages(&api.id))? {
                 for id in stage.served().deployments() {
-                    if let Some(snapshot) = self.get(&keys::api_snapshot(&api.id, id))? {
-                        visit(&Served::of_http(snapshot, &stage));
+                    let key = keys::api_snapshot(&api.id, id);
+                    if let Some(snapshot) = self.get(&key)? {
+                        visit(&Served::of_http(snapshot, &stage, &api.tags, self.size(&key)));
                     }
                 }
             }
         }
         Ok(())
+    }
+
+    /// The IDs and the domain names of some deployed APIs.
+    pub(crate) fn names(&self, is_wanted: fn(&Served) -> bool) -> io::Result<HashSet<String>> {
+        let domains = self.domains()?;
+        let mut names = HashSet::new();
+        self.each_served(|served| {
+            if is_wanted(served) {
+                names.insert(served.api.to_string());
+                names.extend(
+                    domains.get(&served.api).into_iter().flatten().map(|it| it.name.clone()),
+                );
+            }
+        })?;
+        Ok(names)
     }
 
     /// The domain names that lead to each API.

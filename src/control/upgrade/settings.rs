@@ -2,39 +2,35 @@
 
 use std::io;
 
-use crate::findings::{Findings, Rule, Severity, Subject};
+use crate::findings::{Findings, Rule, Subject};
 use crate::inventory::Inventory;
 use crate::release::Release;
 use crate::served::Route;
 use turnpike_catalog::keys;
 
-const fn notice(check: &'static str, message: &'static str, remedy: &'static str) -> Rule<'static> {
-    Rule { check, severity: Severity::Notice, message, remedy }
-}
-
-const CONFINEMENT: Rule<'_> = notice(
+const CONFINEMENT: Rule<'_> = Rule::notice(
     "function-confinement",
     "Functions can no longer read the data directory, secret files or other processes, or write to \
      their package.",
     "If a function needs that, start the nodes with --functions-confinement off.",
 );
-const ENDPOINTS: Rule<'_> = notice(
+const ENDPOINTS: Rule<'_> = Rule::notice(
     "function-endpoints",
     "Functions' calls to WAFv2 go to the cluster, and their calls to emulated services go to the \
      node's emulator.",
     "To reach another endpoint, pass it to the function's SDK client.",
 );
-const PYTHON_LOGS: Rule<'_> = notice(
+const PYTHON_LOGS: Rule<'_> = Rule::notice(
     "python-logging",
     "Python's root logger has a handler with AWS's format.",
     "To keep your own format, call logging.basicConfig with force=True.",
 );
-const PATTERNS: Rule<'_> = notice(
+const PATTERNS: Rule<'_> = Rule::notice(
     "patterns",
     "A pattern such as a(?:\\d+)? no longer requires its optional part, so it accepts more strings.",
     "If the part is required, remove the question mark, and deploy the API.",
 );
-const WEB_ACLS: Rule<'_> = notice(
+const WEB_ACLS: Rule<'_> = Rule::notice(
     "web-acl-rules",
     "The next update of this resource enforces its managed groups, and its SQL injection, XSS and geo \
      rules. Until then, they only count. That update also gives its patterns PCRE's meaning, and \
@@ -44,23 +40,23 @@ const WEB_ACLS: Rule<'_> = notice(
 /// The members to which [`WEB_ACLS`] applies.
 const WEB_ACL_MEMBERS: &str =
     "ManagedRuleGroupStatement SqliMatchStatement XssMatchStatement GeoMatchStatement RegexString";
-const PARSE_JSON: Rule<'_> = notice(
+const PARSE_JSON: Rule<'_> = Rule::notice(
     "template-steps",
     "The values that $util.parseJson creates count toward a template's limit of one million steps.",
     "If a body can have that many values, pass it on without parsing it.",
 );
-const THROTTLES: Rule<'_> = notice(
+const THROTTLES: Rule<'_> = Rule::notice(
     "throttle-scope",
     "This cluster keeps counting throttles on each node, while new clusters count them together.",
     "After the upgrade, choose with `turnpike cluster throttles --scope`.",
 );
-const AWS_REJECTIONS: Rule<'_> = notice(
+const AWS_REJECTIONS: Rule<'_> = Rule::notice(
     "aws-rejections",
     "Harmless inputs that AWS rejects get a warning instead of an error, and Lambda reports \
      changes as complete.",
     "To test templates and scripts for AWS, start the nodes with --aws-rejections.",
 );
-const DOWNGRADE: Rule<'_> = notice(
+const DOWNGRADE: Rule<'_> = Rule::notice(
     "downgrade",
     "If 8 MiB of this cluster's deployments are equal, the next equal one after the upgrade changes \
      the storage format. Nodes then cannot be downgraded.",
@@ -72,7 +68,7 @@ const MANY_DEPLOYMENTS: usize = 8 << 20;
 const DEFAULTS: [(&str, Rule<'_>); 2] = [
     (
         "--shed-delay-ms",
-        notice(
+        Rule::notice(
             "load-shedding",
             "An overloaded node rejects excess requests with 503.",
             "To queue them instead, start the nodes with --shed-delay-ms 0.",
@@ -80,14 +76,14 @@ const DEFAULTS: [(&str, Rule<'_>); 2] = [
     ),
     (
         "--backend-max-requests",
-        notice(
+        Rule::notice(
             "backend-requests",
             "A node has at most 8,192 open requests to one backend, including event streams.",
             "If you need more, raise --backend-max-requests.",
         ),
     ),
 ];
-const OPENTELEMETRY: Rule<'_> = notice(
+const OPENTELEMETRY: Rule<'_> = Rule::notice(
     "opentelemetry",
     "Nodes send traces and log events to the collector in this variable.",
     "To prevent that, set OTEL_SDK_DISABLED=true.",

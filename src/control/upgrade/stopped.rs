@@ -12,8 +12,6 @@ use crate::findings::{Findings, Rule, Severity, Subject};
 use crate::inventory::Inventory;
 use crate::roles::Roles;
 use turnpike_http::client::{Destinations, Origin, Tunnel};
-use turnpike_mapping::uri::Uri;
-use turnpike_model::rest::{Integration, IntegrationType};
 
 /// Maximum number of host names that are resolved at the same time.
 const MAX_LOOKUPS: usize = 16;
@@ -79,8 +77,11 @@ pub(crate) async fn check(
     outbound: &Outbound,
     findings: &mut Findings,
 ) -> io::Result<()> {
-    let private =
-        if outbound.reaches_private_apis { HashSet::new() } else { private_names(inventory)? };
+    let private = if outbound.reaches_private_apis {
+        HashSet::new()
+    } else {
+        inventory.names(|it| it.is_private)?
+    };
     let (roles, mut calls) = (Roles::of(inventory)?, Vec::new());
     inventory.each_served(|served| {
         roles.check(served, findings);
@@ -90,13 +91,11 @@ pub(crate) async fn check(
                 Call { subject: served.subject(), place, origin, has_node_path, is_to_issuer }
             }));
         };
-        for route in served.routes.iter().filter(|route| is_http(&route.integration)) {
-            for variables in &served.variable_sets {
-                let uri =
-                    Uri::compile(route.integration.uri.as_deref().unwrap_or_default(), variables);
-                let (uri, place) = (uri.constant_start(), served.place(&route.key));
+        for route in &served.routes {
+            for uri in &served.uris(route) {
+                let place = served.place(&route.key);
                 // A header can name the API instead of the URI.
-                let headers = route.integration.request_parameters.values().map(String::as_str);
+                let headers = route.integration.request_parameters.values();
                 if let Some(name) = headers.chain([uri]).find_map(|text| named_in(text, &private)) {
                     findings.add(PRIVATE_APIS, served.subject(), [format!("{place} calls {name}")]);
                 }
@@ -114,26 +113,12 @@ pub(crate) async fn check(
     Ok(())
 }
 
-fn is_http(integration: &Integration) -> bool {
-    matches!(integration.kind, IntegrationType::Http | IntegrationType::HttpProxy)
-}
-
-/// The IDs and the domain names of the deployed private APIs.
-fn private_names(inventory: &Inventory) -> io::Result<HashSet<String>> {
-    let (domains, mut names) = (inventory.domains()?, HashSet::new());
-    inventory.each_served(|served| {
-        if served.is_private {
-            names.insert(served.api.to_string());
-            names.extend(domains.get(&served.api).into_iter().flatten().map(|it| it.name.clone()));
-        }
-    })?;
-    Ok(names)
-}
-
 /// The first of `names` that is a host name, a label or a path segment in a text.
-fn named_in<'n>(text: &str, names: &'n HashSet<String>) -> Option<&'n String> {
+pub(crate) fn named_in<'n>(text: &str, names: &'n HashSet<String>) -> Option<&'n String> {
     let words = text.split(|sign: char| !(sign.is_ascii_alphanumeric() || ".-".contains(sign)));
-    words.flat_map(|word| word.split(['.', '-']).chain([word])).find_map(|word| names.get(word))
+    let by_wildcard = |host: &str| names.get(&format!("*.{}", host.split_once('.')?.1));
+    let mut words = words.flat_map(|word| word.split(['.', '-']).chain([word]));
+    words.find_map(|word| names.get(word).or_else(|| by_wildcard(word)))
 }
 
 async fn check_calls(calls: Vec<Call>, outbound: &Outbound, findings: &mut Findings) {
@@ -196,13 +181,14 @@ mod tests {
 
     #[test]
     fn a_private_api_is_found_in_every_form_of_its_address() {
-        let names = HashSet::from(["abc123".to_owned(), "in.example.com".to_owned()]);
+        let names = HashSet::from(["abc123", "in.example.com", "*.lan.test"].map(str::to_owned));
         for (text, expected) in [
             ("http://10.0.0.1:8080/_aws/execute-api/abc123/prod/", Some("abc123")),
             ("https://abc123.execute-api.localhost/prod", Some("abc123")),
             ("https://abc123-vpce-01.execute-api.us-east-1.amazonaws.com/", Some("abc123")),
             ("'abc123'", Some("abc123")),
             ("https://in.example.com:8443/", Some("in.example.com")),
+            ("https://a.lan.test/", Some("*.lan.test")),
             ("https://login.example.com/abc1234", None),
         ] {
             assert_eq!(named_in(text, &names).map(String::as_str), expected, "{text}");

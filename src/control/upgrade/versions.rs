@@ -22,6 +22,13 @@ const CERTIFICATES: Rule<'_> = Rule {
               which lists of revoked certificates no longer match.",
     remedy: "Make authorizers and backends accept both forms.",
 };
+const EMPTY_TEMPLATES: Rule<'_> = Rule::notice(
+    "empty-templates",
+    "An empty response template hides the backend's body in these APIs. If a script or a stack creates \
+     such an API again, its callers get that body.",
+    "To hide the body in every version, use the template ##. Alternatively, create the API with the \
+     tag turnpike:behavior-version=0.3.",
+);
 const KEPT: Rule<'_> = Rule {
     check: "behavior-kept",
     severity: Severity::Notice,
@@ -61,6 +68,10 @@ pub(crate) fn check(
         let certificates = places(Difference::CertificateFormat, served, domains);
         if release == Release::V0_2 && after == before && !certificates.is_empty() {
             findings.add(CERTIFICATES, served.subject(), certificates);
+        }
+        if !after.has(Difference::EmptyTemplates) {
+            let routes = places(Difference::EmptyTemplates, served, domains);
+            findings.add_parts(EMPTY_TEMPLATES, served.subject(), routes);
         }
         for row in before.differences(after) {
             let places = places(row.difference, served, domains);
@@ -147,13 +158,14 @@ fn places(difference: Difference, served: &Served, domains: &[DomainName]) -> Ve
         Difference::EmptyTemplates => routes(&|route| {
             let maps = route.integration.responses.values().flat_map(|it| &it.templates);
             let mut templates = maps.flat_map(|map| map.values());
-            !served.is_http_api && templates.any(|text| text.as_deref().is_none_or(str::is_empty))
+            !served.is_http_api
+                && route.integration.kind != IntegrationType::Mock
+                && templates.any(|text| text.as_deref().is_none_or(str::is_empty))
         }),
     }
 }
 
 /// Returns `true` for a route with an HTTP backend and this transfer mode.
-fn has_mode(Route { integration, .. }: &Route, mode: Option<TransferMode>) -> bool {
-    matches!(integration.kind, IntegrationType::Http | IntegrationType::HttpProxy)
-        && integration.transfer_mode == mode
+fn has_mode(route: &Route, mode: Option<TransferMode>) -> bool {
+    route.is_http() && route.integration.transfer_mode == mode
 }

@@ -16,17 +16,10 @@ use super::compiled::{CompiledStage, Sources};
 use super::directory::Slot;
 use super::throttles::Throttles;
 use super::web_acls::WebAcls;
-use turnpike_catalog::{Catalog, Charge, Documents, EncodedIdentity, keys};
+use turnpike_catalog::{Catalog, Charge, Documents, EncodedIdentity, keys, stage_memory};
 use turnpike_http::client::{Identity, Upstream};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
 use turnpike_model::rest::Flushes;
-
-/// Estimated memory of a stage without its deployments, in bytes.
-const STAGE_MEMORY: usize = 12 << 10;
-/// Estimated memory of a compiled method or route, in bytes.
-const METHOD_MEMORY: usize = 1536;
-/// Estimated memory for each byte of a compressed snapshot. It covers templates and models.
-const SNAPSHOT_FACTOR: usize = 8;
 
 /// A compiled stage, the commit that it was compiled from, and the size of its snapshots in bytes.
 type Compiled = (CompiledStage, u64, usize);
@@ -228,8 +221,7 @@ impl Handler<Compile> for StageActor {
                 let canary =
                     compiled.canary.as_ref().map_or(0, |_| compiled.deployed(Side::Canary).size);
                 let methods = compiled.base.size + canary;
-                let memory = STAGE_MEMORY + methods * METHOD_MEMORY + size * SNAPSHOT_FACTOR;
-                self.charge = Some(self.catalog.charge(memory as u64));
+                self.charge = Some(self.catalog.charge(stage_memory(methods, size)));
                 compiled.web_acl = self.web_acls.of_stage(&compiled.api, &compiled.name);
                 self.observed.deployment = Some(compiled.base.deployment.to_string());
                 self.observed.index = index;
