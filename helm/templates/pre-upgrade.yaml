@@ -15,6 +15,16 @@ upgrade hooks before the first installation, for which it sets both `secret` and
 {{- /* The new image lists what will behave differently. Release 0.4.0 added the command. */}}
 {{- if not (regexMatch "^v?0\\.3\\.[0-9]" .Values.image.tag) }}
 {{- $args := list "upgrade" "check" "--if-older" $admin }}
+{{- with .Values.trustedProxies }}{{ $args = append $args (print "--trusted-proxies=" (join "," .)) }}{{ end }}
+{{- if .Values.proxyProtocol }}{{ $args = append $args "--proxy-protocol" }}{{ end }}
+{{- if .Values.tlsSecret }}{{ $args = append $args "--tls-gateway=0.0.0.0:8443" }}{{ end }}
+{{- /* The Job has less memory than a node. Release 0.5.0 added the flag. */}}
+{{- $memory := ((.Values.voters.resources).limits).memory | toString }}
+{{- $unit := regexFind "[MG]i?$" $memory }}
+{{- if and $unit (not (regexMatch "^v?0\\.4\\.[0-9]" .Values.image.tag)) }}
+{{- $mib := mulf (trimSuffix $unit $memory) (get (dict "M" 0.9537 "Mi" 1 "G" 953.7 "Gi" 1024) $unit) }}
+{{- $args = append $args (printf "--node-memory-mib=%d" (int $mib)) }}
+{{- end }}
 {{- if $check.acceptFindings }}{{ $args = append $args "--accept-findings" }}{{ end }}
 {{ include "turnpike.preUpgradeJob" (dict "chart" . "suffix" "-upgrade-report" "weight" -2 "isReport" true "commands" (dict "report" $args)) }}
 {{- end }}
