@@ -29,21 +29,21 @@ use turnpike_traffic::ingress::Listener;
 const HEAD_DEADLINE: Duration = Duration::from_secs(10);
 /// Maximum pause within the body of a request to an API; its connection is closed then.
 const BODY_IDLE: Duration = Duration::from_secs(15);
-/// Timeout for a whole request to an API, head and body.
-const REQUEST_DEADLINE: Duration = Duration::from_secs(30);
+/// Time by which a request to an API may fall behind the minimum rate of uploads.
+const MAX_LAG: Duration = Duration::from_secs(30);
 /// Maximum pause within a request to the control plane; its connection is closed then. Backups take
-/// as long as they take, so there is no timeout for the whole; what reads other bodies has a
-/// shorter deadline and an error that says so.
+/// as long as they take, so there is no minimum rate; the readers of other bodies have their own
+/// limit and an error that says so.
 const OPERATOR_IDLE: Duration = Duration::from_secs(60);
 /// Maximum idle time of a connection; a little under AWS's 310 s.
 const KEEP_ALIVE: Duration = Duration::from_secs(300);
 
 /// How long callers of APIs may take.
 const CALLERS: ReadTimeouts =
-    ReadTimeouts { head: HEAD_DEADLINE, idle: BODY_IDLE, whole: Some(REQUEST_DEADLINE) };
+    ReadTimeouts { head: HEAD_DEADLINE, idle: BODY_IDLE, lag: Some(MAX_LAG) };
 /// How long operators may take.
 const OPERATORS: ReadTimeouts =
-    ReadTimeouts { head: HEAD_DEADLINE, idle: OPERATOR_IDLE, whole: None };
+    ReadTimeouts { head: HEAD_DEADLINE, idle: OPERATOR_IDLE, lag: None };
 
 /// What the workers of a listener have in common.
 #[derive(Clone)]

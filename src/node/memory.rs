@@ -1,11 +1,14 @@
 //! The node's memory budgets for its peers and its catalog (docs/limits.md).
 
+use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
 use ::metrics::Gauge;
+use parking_lot::Mutex;
 
 use super::config::{Config, Options};
 use turnpike_http::memory::{Budget, Event};
+use turnpike_observe::log_limiter::LogLimiter;
 use turnpike_observe::metrics::{self, Metric};
 use turnpike_observe::process;
 
@@ -66,10 +69,28 @@ fn report(
         }
         Event::Rejected { is_body } => {
             denied("full");
+            warn(peers, is_body);
             if is_body {
                 metrics::counter_of(rejected_bodies).increment(1);
             }
         }
         Event::GaveWay => denied("slow"),
     }
+}
+
+/// Logs a rejection, at a limited rate for each limit.
+fn warn(peers: &str, is_body: bool) {
+    static LOGS: Mutex<BTreeMap<&str, LogLimiter>> = Mutex::new(BTreeMap::new());
+    let limit = match (peers, is_body) {
+        ("callers", false) => "--callers-mib",
+        ("callers", true) => "--bodies-mib",
+        _ => "--control-bodies-mib",
+    };
+    let Some(suppressed) = LOGS.lock().entry(limit).or_default().admit() else { return };
+    tracing::warn!(
+        limit,
+        suppressed,
+        "rejecting connections or requests because a memory limit, or one address's share of it, \
+         has been reached; raise the limit, add nodes, or set --trusted-proxies behind a proxy"
+    );
 }

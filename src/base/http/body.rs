@@ -10,7 +10,7 @@ use futures_util::{Stream, StreamExt, stream};
 /// A stream of body bytes. Only the worker that owns the connection reads it.
 pub type ByteStream = Pin<Box<dyn Stream<Item = Result<Bytes, BodyError>>>>;
 
-/// Maximum length of a body whose memory is not counted, in bytes. Most are shorter.
+/// Maximum length of a body that does not count as large, in bytes. Most are shorter.
 pub const MAX_UNCOUNTED: usize = 64 * 1024;
 
 /// The rate at which an upload may go on for any time, in bytes per second.
@@ -33,6 +33,11 @@ pub enum BodyError {
     /// The sender sent nothing until the timeout.
     #[error("the sender stopped sending")]
     Stalled,
+    /// The node has no room for the next piece.
+    #[error(
+        "the memory limit for callers (--callers-mib), or the caller's share of it, has been reached"
+    )]
+    NoMemory,
     /// The connection broke, or the framing is malformed.
     #[error("the body is incomplete: {0}")]
     Broken(String),

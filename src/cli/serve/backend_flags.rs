@@ -33,8 +33,8 @@ pub(crate) struct BackendFlags {
     grpc_idle_seconds: u64,
     /// Maximum number of requests in flight to one backend pool.
     ///
-    /// The limit applies per node. Additional requests get 503. The default is 8192 or a quarter of
-    /// the open file limit, whichever is less.
+    /// The limit applies per node. Additional requests get 503. The default is 8192. For HTTP/1.1
+    /// backends, it is at most a quarter of the open file limit.
     #[arg(long, help_heading = BACKENDS, env = "TURNPIKE_BACKEND_MAX_REQUESTS", value_name = "N",
         value_parser = clap::value_parser!(u32).range(1..))]
     backend_max_requests: Option<u32>,
@@ -54,6 +54,7 @@ impl BackendFlags {
             idle_timeout: Duration::from_secs(self.backend_idle_timeout),
             grpc_idle_timeout: Duration::from_secs(self.grpc_idle_seconds),
             max_requests: self.backend_max_requests.unwrap_or(default.max_requests),
+            max_streams: self.backend_max_requests.unwrap_or(default.max_streams),
             name_servers: self.dns_server,
             ..default
         }
@@ -64,7 +65,7 @@ impl BackendFlags {
 pub(crate) fn defaults() -> Backends {
     let files = getrlimit(Resource::Nofile).maximum.unwrap_or(u64::MAX) / SHARE_OF_FILES;
     let max_requests = u32::try_from(files).map_or(MAX_REQUESTS, |files| files.min(MAX_REQUESTS));
-    Backends { max_requests, ..Backends::default() }
+    Backends { max_requests, max_streams: MAX_REQUESTS, ..Backends::default() }
 }
 
 fn name_server(text: &str) -> Result<SocketAddr, &'static str> {

@@ -155,6 +155,25 @@ impl Service for Connection {
         }
         apis.execute.refuse_url(&request)
     }
+
+    fn reject_for_memory(&self, received: Received, client: &Client) -> Reply {
+        let host = client.host(&received).unwrap_or_default();
+        let is_for_apis = |apis: &&Apis| {
+            let destination = (apis.destination)(&host, received.uri.path());
+            matches!(destination, Destination::Apis | Destination::ApisWithoutCookies(_))
+        };
+        let Some(apis) = self.listener.apis.as_ref().filter(is_for_apis) else {
+            return self.listener.application.reject_for_memory(received, client);
+        };
+        let mut request = apis.request(received, host, client, self.tls.clone());
+        // Neither a gateway response nor a log may show the console's cookies.
+        request.head_mut().headers.remove(Known::Cookie);
+        if let Some(proxied) = &client.proxied {
+            // The request is rejected either way.
+            let _ = use_caller(proxied, &mut request, &apis.execute);
+        }
+        apis.execute.reject_for_memory(request)
+    }
 }
 
 /// Replaces the proxy's address, scheme and port with the caller's. The headers stay as they

@@ -6,6 +6,8 @@ use crate::{FieldValue, Headers, Known, Name};
 
 /// Number of fields that a map has room for at first.
 const USUAL_FIELDS: usize = 12;
+/// The memory of a field without its text, in bytes.
+const FIELD: usize = 64;
 
 /// Converts all fields that HTTP/2 allows (RFC 9113, 8.2.2), except for `omitted`.
 pub(crate) fn to_map(headers: &Headers, omitted: Option<Known>) -> HeaderMap {
@@ -34,11 +36,21 @@ pub(crate) fn to_map(headers: &Headers, omitted: Option<Known>) -> HeaderMap {
     map
 }
 
+/// A value as HTTP/1.1 reads it, without spaces and tabs at its ends (RFC 9113, 8.2.1).
+pub(crate) fn trimmed(value: &HeaderValue) -> Option<FieldValue<'_>> {
+    FieldValue::new(value.as_bytes().trim_ascii())
+}
+
+/// The memory of a message's fields, in bytes.
+pub(crate) fn memory_of(map: &HeaderMap) -> usize {
+    map.iter().map(|(name, value)| FIELD + name.as_str().len() + value.len()).sum()
+}
+
 /// Converts the fields of a response. Returns `None` if HTTP/1.1 could not carry one of them.
 pub(crate) fn from_map(map: &HeaderMap) -> Option<Headers> {
     let mut headers = Headers::default();
     for (name, value) in map {
-        headers.append(Name::given(name.as_ref()).ok()?, FieldValue::new(value)?);
+        headers.append(Name::given(name.as_ref()).ok()?, trimmed(value)?);
     }
     Some(headers)
 }

@@ -6,15 +6,16 @@
 //! of the window is released only when they are read.
 
 use std::cell::RefCell;
-use std::future::poll_fn;
-use std::rc::Rc;
+use std::pin::Pin;
+use std::rc::{Rc, Weak};
 use std::task::{Context, Poll, Waker, ready};
 
 use bytes::Bytes;
 use h2::{Reason, RecvStream};
 use http_for_h2::HeaderMap;
 
-use crate::event_loop::OwnedTask;
+use super::fields::memory_of;
+use crate::BodyError;
 use crate::memory::{Account, Holder};
 
 /// The bytes that the charge for a request includes.
@@ -24,43 +25,55 @@ const ALLOWANCE: usize = 4 << 10;
 pub(crate) enum Arrived {
     /// The body and its trailers are complete.
     Whole(Bytes, Option<HeaderMap>),
-    Partly(Inbox),
+    Partly(Inbox, Copying),
+}
+
+/// Whether the reader of a body wants its trailers.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Trailers {
+    Kept,
+    Dropped,
 }
 
 /// A body that is still arriving.
-pub(crate) struct Inbox {
-    shared: Rc<RefCell<Shared>>,
-    _copying: OwnedTask,
-}
+pub(crate) struct Inbox(Rc<RefCell<Shared>>);
+
+/// Copies frames into an inbox, until the body ends or the inbox is dropped.
+#[must_use]
+pub(crate) struct Copying(Weak<RefCell<Shared>>);
 
 struct Shared {
-    stream: RecvStream,
+    /// Dropped at the end, or after an error, so that `h2` discards any further frames.
+    stream: Option<RecvStream>,
     unread: Vec<u8>,
-    has_ended: bool,
+    wanted: Trailers,
     trailers: Option<HeaderMap>,
     error: Option<h2::Error>,
     reader: Option<Waker>,
+    copier: Option<Waker>,
     holder: Holder,
     account: Account<ALLOWANCE>,
 }
 
 impl Inbox {
     /// Starts to receive a body. Its unread bytes are charged to `holder`.
-    pub(crate) fn open(stream: RecvStream, holder: Holder) -> Arrived {
-        let (unread, has_ended, trailers, error, reader, account) = Default::default();
+    pub(crate) fn open(stream: RecvStream, holder: Holder, wanted: Trailers) -> Arrived {
+        let (unread, trailers, error, reader, copier, account) = Default::default();
+        let stream = Some(stream);
         let mut shared =
-            Shared { stream, unread, has_ended, trailers, error, reader, holder, account };
+            Shared { stream, unread, wanted, trailers, error, reader, copier, holder, account };
         if shared.poll_end(&mut Context::from_waker(Waker::noop())).is_ready()
             && shared.error.is_none()
         {
             return Arrived::Whole(shared.unread.into_boxed_slice().into(), shared.trailers);
         }
         let shared = Rc::new(RefCell::new(shared));
-        let weak = Rc::downgrade(&shared);
-        let copying = OwnedTask::spawn(poll_fn(move |task| {
-            weak.upgrade().map_or(Poll::Ready(()), |shared| shared.borrow_mut().poll_end(task))
-        }));
-        Arrived::Partly(Self { shared, _copying: copying })
+        let copying = Copying(Rc::downgrade(&shared));
+        Arrived::Partly(Self(shared), copying)
+    }
+
+    pub(crate) fn holder(&self) -> Holder {
+        self.0.borrow().holder
     }
 
     /// Takes all bytes that have arrived.
@@ -68,15 +81,17 @@ impl Inbox {
         &mut self,
         task: &Context<'_>,
     ) -> Poll<Option<Result<Bytes, h2::Error>>> {
-        let shared = &mut *self.shared.borrow_mut();
+        let shared = &mut *self.0.borrow_mut();
         if !shared.unread.is_empty() {
             let piece = std::mem::take(&mut shared.unread).into_boxed_slice();
             // Less always fits, and the window of a failed stream does not matter.
-            let _ = shared.account.set(shared.holder, 0);
-            let _ = shared.stream.flow_control().release_capacity(piece.len());
+            let _ = shared.charge();
+            if let Some(stream) = &mut shared.stream {
+                let _ = stream.flow_control().release_capacity(piece.len());
+            }
             return Poll::Ready(Some(Ok(piece.into())));
         }
-        if shared.has_ended {
+        if shared.stream.is_none() {
             return Poll::Ready(shared.error.take().map(Err));
         }
         shared.reader = Some(task.waker().clone());
@@ -85,32 +100,73 @@ impl Inbox {
 
     /// Takes the trailers of a body that has ended.
     pub(crate) fn trailers(&mut self) -> Option<HeaderMap> {
-        self.shared.borrow_mut().trailers.take()
+        self.0.borrow_mut().trailers.take()
     }
+}
+
+impl Drop for Inbox {
+    fn drop(&mut self) {
+        if let Some(copier) = self.0.borrow_mut().copier.take() {
+            copier.wake();
+        }
+    }
+}
+
+impl Future for Copying {
+    type Output = ();
+
+    fn poll(self: Pin<&mut Self>, task: &mut Context<'_>) -> Poll<()> {
+        self.0.upgrade().map_or(Poll::Ready(()), |shared| shared.borrow_mut().poll_end(task))
+    }
+}
+
+/// Converts the error of [`Inbox::poll_piece`].
+pub(crate) fn body_error(error: &h2::Error) -> BodyError {
+    let is_ours = !error.is_reset() && !error.is_go_away();
+    if is_ours && error.reason() == Some(Reason::ENHANCE_YOUR_CALM) {
+        return BodyError::NoMemory;
+    }
+    BodyError::Broken(error.to_string())
 }
 
 impl Shared {
     fn poll_end(&mut self, task: &mut Context<'_>) -> Poll<()> {
-        if !self.has_ended
-            && let Poll::Ready(result) = self.poll_copy(task)
-        {
-            self.has_ended = true;
-            self.error = result.err();
-        }
-        if let Some(reader) = self.reader.take_if(|_| self.has_ended || !self.unread.is_empty()) {
-            reader.wake();
-        }
-        if self.has_ended { Poll::Ready(()) } else { Poll::Pending }
-    }
-
-    fn poll_copy(&mut self, task: &mut Context<'_>) -> Poll<Result<(), h2::Error>> {
-        while let Some(frame) = ready!(self.stream.poll_data(task)?) {
-            self.unread.extend_from_slice(&frame);
-            if !self.account.set(self.holder, self.unread.capacity()) {
-                self.unread = Vec::new();
-                return Poll::Ready(Err(Reason::ENHANCE_YOUR_CALM.into()));
+        if let Some(mut stream) = self.stream.take() {
+            let copied = self.poll_copy(&mut stream, task);
+            match (self.charge(), copied) {
+                (Ok(()), Poll::Pending) => self.stream = Some(stream),
+                (Ok(()), Poll::Ready(result)) => self.error = result.err(),
+                (Err(error), _) => self.error = Some(error),
             }
         }
-        self.stream.poll_trailers(task).map_ok(|trailers| self.trailers = trailers)
+        let has_ended = self.stream.is_none();
+        if let Some(reader) = self.reader.take_if(|_| has_ended || !self.unread.is_empty()) {
+            reader.wake();
+        }
+        self.copier = (!has_ended).then(|| task.waker().clone());
+        if has_ended { Poll::Ready(()) } else { Poll::Pending }
+    }
+
+    fn poll_copy(
+        &mut self,
+        stream: &mut RecvStream,
+        task: &mut Context<'_>,
+    ) -> Poll<Result<(), h2::Error>> {
+        while let Some(frame) = ready!(stream.poll_data(task)?) {
+            self.unread.extend_from_slice(&frame);
+        }
+        self.trailers = ready!(stream.poll_trailers(task))?;
+        self.trailers.take_if(|_| self.wanted == Trailers::Dropped);
+        Poll::Ready(Ok(()))
+    }
+
+    /// Charges the contents, or drops them if there is no room.
+    fn charge(&mut self) -> Result<(), h2::Error> {
+        let held = self.unread.capacity() + self.trailers.as_ref().map_or(0, memory_of);
+        if self.account.set(self.holder, held) {
+            return Ok(());
+        }
+        (self.unread, self.trailers, self.account) = Default::default();
+        Err(Reason::ENHANCE_YOUR_CALM.into())
     }
 }

@@ -1,23 +1,46 @@
 //! The sending half of a stream, with backpressure. `h2` itself queues any amount of data.
 
+use std::rc::Rc;
 use std::task::{Context, Poll, ready};
 
-use bytes::Buf;
+use bytes::{Buf, Bytes};
 use h2::SendStream;
+
+use super::meter::Metered;
 
 /// Maximum number of bytes that `h2` gets at once.
 pub(crate) const MAX_PIECE: usize = 32 * 1024;
 /// Maximum length of a first piece that is queued without asking for room, in bytes.
 const MAX_UNASKED: usize = 1024;
 
+/// A piece of a body, which stays charged until `h2` has sent it.
+pub(crate) struct Piece {
+    pub(crate) bytes: Bytes,
+    pub(crate) _charge: Option<Rc<Metered>>,
+}
+
+impl Buf for Piece {
+    fn remaining(&self) -> usize {
+        self.bytes.len()
+    }
+
+    fn chunk(&self) -> &[u8] {
+        &self.bytes
+    }
+
+    fn advance(&mut self, count: usize) {
+        self.bytes.advance(count);
+    }
+}
+
 /// A stream whose headers were sent.
-pub(crate) struct Outlet<B> {
-    pub(crate) stream: SendStream<B>,
+pub(crate) struct Outlet {
+    pub(crate) stream: SendStream<Piece>,
     has_begun: bool,
 }
 
-impl<B: Buf> Outlet<B> {
-    pub(crate) fn new(stream: SendStream<B>) -> Self {
+impl Outlet {
+    pub(crate) fn new(stream: SendStream<Piece>) -> Self {
         Self { stream, has_begun: false }
     }
 

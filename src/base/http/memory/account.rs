@@ -29,7 +29,7 @@ impl<const ALLOWANCE: usize> Account<ALLOWANCE> {
         self.excess.take_if(|charge| needed == 0 || charge.holder() != holder);
         match &mut self.excess {
             Some(charge) => {
-                (charge.bytes() / 2..=charge.bytes()).contains(&needed) || charge.set(needed)
+                (charge.bytes() / 3 * 2..=charge.bytes()).contains(&needed) || charge.set(needed)
             }
             None if needed == 0 => true,
             None => {

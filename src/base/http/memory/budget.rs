@@ -13,6 +13,8 @@ use tokio::time::timeout;
 use super::ledger::{Holder, Part};
 use crate::MAX_UNCOUNTED;
 
+/// Maximum length of a body that the charge for its request includes, in bytes.
+pub const MAX_INCLUDED: usize = 8 << 10;
 /// Maximum time that a large body waits for memory.
 const PATIENCE: Duration = Duration::from_secs(2);
 /// Bodies that wait with their bytes in memory may take this fraction of the limit for bodies.
@@ -78,7 +80,7 @@ impl Budget {
         let bodies = bodies.min(total);
         let state = State {
             all: part(total),
-            bodies: part(bodies),
+            bodies: part(bodies).for_bodies(),
             waiting: part(bodies / WAITING_SHARE as u64),
             lines: HashMap::new(),
         };
@@ -232,10 +234,20 @@ impl Charge {
         is_set
     }
 
-    /// The same, but waits for room while slow peers give way.
+    /// Like [`Self::set`], for a body. A large body waits while slow peers are evicted to free memory.
     #[must_use]
     pub async fn grow_to(&mut self, bytes: usize) -> bool {
         let Some(budget) = self.budget.clone() else { return true };
+        let is_large = bytes > MAX_UNCOUNTED;
+        // The bytes stay charged while the body moves into the limit for large ones, or out of it.
+        let _former = (is_large != self.is_body).then(|| {
+            let former = std::mem::replace(self, budget.charge(self.holder));
+            self.is_body = is_large;
+            former
+        });
+        if !is_large {
+            return bytes <= MAX_INCLUDED || self.set(bytes);
+        }
         let line = budget.line(self.holder);
         let waiting = async {
             // One that has begun must not wait for those that wait for its end.
@@ -269,8 +281,10 @@ impl Charge {
                 false => own.freeze(),
             },
         );
-        let range = body.as_ptr_range();
-        CHARGED.lock().insert(range.start.addr(), range.end.addr());
+        if body.len() > MAX_UNCOUNTED {
+            let range = body.as_ptr_range();
+            CHARGED.lock().insert(range.start.addr(), range.end.addr());
+        }
         Bytes::from_owner(Held { body, _charge: self })
     }
 
@@ -342,7 +356,9 @@ impl AsRef<[u8]> for Held {
 
 impl Drop for Held {
     fn drop(&mut self) {
-        CHARGED.lock().remove(&self.body.as_ptr().addr());
+        if self.body.len() > MAX_UNCOUNTED {
+            CHARGED.lock().remove(&self.body.as_ptr().addr());
+        }
     }
 }
 

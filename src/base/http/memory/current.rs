@@ -10,7 +10,7 @@ use foldhash::HashMap;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::sleep;
 
-use super::budget::{Budget, Charge};
+use super::budget::{Budget, Charge, MAX_INCLUDED};
 use super::ledger::Holder;
 use crate::MAX_UNCOUNTED;
 
@@ -58,6 +58,15 @@ pub fn take(holder: Holder, bytes: usize) -> Option<Charge> {
     }
     let mut charge = with(|budget| budget.charge(holder)).unwrap_or_default();
     charge.set(bytes).then_some(charge)
+}
+
+/// Charges a body that is not large until its last clone is dropped. `None` if there is no room.
+#[inline]
+pub fn keep(holder: Holder, body: Bytes) -> Option<Bytes> {
+    if body.len() <= MAX_INCLUDED {
+        return Some(body);
+    }
+    Some(take(holder, body.len())?.attach(body))
 }
 
 /// See [`Budget::try_hold`].

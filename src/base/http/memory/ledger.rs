@@ -42,6 +42,7 @@ pub(super) struct Part {
     pub(super) shares: Shares<Holder>,
     /// The recent request that was not granted and whose holder has the least.
     want: Option<Want>,
+    is_for_bodies: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -53,13 +54,19 @@ struct Want {
 
 impl Part {
     pub(super) fn new(capacity: usize) -> Self {
-        Self { shares: Shares::new(capacity), want: None }
+        Self { shares: Shares::new(capacity), want: None, is_for_bodies: false }
+    }
+
+    /// Makes this part the limit for large bodies.
+    pub(super) fn for_bodies(self) -> Self {
+        Self { is_for_bodies: true, ..self }
     }
 
     /// Whether a holder may add `more` to an item of which it has `own`.
     pub(super) fn allows(&self, holder: Holder, own: usize, more: usize) -> bool {
         match holder {
             Holder::TRUSTED => self.shares.has_room(more),
+            _ if self.is_for_bodies && own > 0 => self.shares.allows_finishing(&holder, own, more),
             _ => self.shares.allows(&holder, own, more),
         }
     }

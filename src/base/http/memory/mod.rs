@@ -11,6 +11,7 @@
 
 mod account;
 mod pace;
+mod pieces;
 
 mod current;
 
@@ -23,8 +24,10 @@ mod shares;
 mod tests;
 
 pub use account::Account;
-pub use budget::{Budget, Charge, Event};
-pub use current::{has_most, hold, install, room_to_parse, take};
+pub use budget::{Budget, Charge, Event, MAX_INCLUDED};
+pub use current::{has_most, hold, install, keep, room_to_parse, take};
 pub use ledger::Holder;
 pub use pace::Pace;
+pub(crate) use pieces::is_released;
+pub use pieces::poll_released;
 pub use shares::{Place, Places};

@@ -9,6 +9,8 @@ use parking_lot::Mutex;
 /// A holder may have this multiple of what remains free: three quarters of the capacity if it is
 /// alone, and less as others take theirs. So there is always room for a newcomer.
 const RATIO: usize = 3;
+/// The multiple for finishing a body, which gives a single holder seven eighths.
+const FINISHING_RATIO: usize = 7;
 
 /// Who holds how much of a capacity.
 pub(super) struct Shares<K> {
@@ -39,9 +41,18 @@ impl<K: Hash + Eq + Clone> Shares<K> {
     /// Whether a holder may add `more` to an item of which it has `own`. Its only item may take all
     /// that is free.
     pub(super) fn allows(&self, key: &K, own: usize, more: usize) -> bool {
+        self.is_within(RATIO, key, own, more)
+    }
+
+    /// Like [`Self::allows`], for a body that has begun. Rejecting it would waste its transfer.
+    pub(super) fn allows_finishing(&self, key: &K, own: usize, more: usize) -> bool {
+        self.is_within(FINISHING_RATIO, key, own, more)
+    }
+
+    fn is_within(&self, ratio: usize, key: &K, own: usize, more: usize) -> bool {
         let Some(left) = (self.capacity - self.used).checked_sub(more) else { return false };
         let held = self.held(key);
-        held <= own || held + more <= left.saturating_mul(RATIO)
+        held <= own || held + more <= left.saturating_mul(ratio)
     }
 
     pub(super) fn add(&mut self, key: &K, amount: usize) {

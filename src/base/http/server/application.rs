@@ -61,6 +61,7 @@ fn request(received: Received, client: &Client) -> Option<Request> {
 fn payload(body: Body) -> Payload {
     let failed = |error| match error {
         BodyError::Stalled => PayloadError::Io(ErrorKind::TimedOut.into()),
+        BodyError::NoMemory => PayloadError::Io(ErrorKind::OutOfMemory.into()),
         BodyError::TooLong { .. } => PayloadError::Overflow,
         BodyError::Broken(_) => PayloadError::Incomplete(None),
     };

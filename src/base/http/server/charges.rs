@@ -1,26 +1,28 @@
 //! The memory that the servers charge for connections, requests and responses.
 //!
-//! The constants are estimates, rounded up.
+//! `guards/test_charges.py` compares the constants with the memory that a node allocates.
 
 use std::io;
+use std::task::Poll;
 
 use bytes::Bytes;
-use http::StatusCode;
 
-use super::service::whole;
+use super::service::unavailable;
 use crate::client_stream::ClientStream;
 use crate::memory::{self, Holder};
-use crate::{Body, MAX_UNCOUNTED, Name, Reply};
+use crate::{Body, BodyError, MAX_UNCOUNTED, Reply};
 
 /// A request and its response may take this many bytes without a charge of their own.
 pub(super) const ALLOWANCE: usize = 8 << 10;
 /// The most that is charged for a body in transit: its start, which may be gathered, and one piece.
 /// Whoever reads a longer body whole charges it.
 pub(super) const IN_TRANSIT: usize = 256 << 10;
+/// The head of a request is in memory twice: as it has arrived, and as it is sent on.
+pub(super) const HEAD_COPIES: usize = 2;
 /// The encrypted bytes that wait for a client that does not read.
 pub(super) const ENCRYPTED: usize = 64 << 10;
 /// The bytes of an HTTP/2 connection.
-pub(super) const HTTP2: usize = 64 << 10;
+pub(super) const HTTP2: usize = 48 << 10;
 
 /// The bytes of a connection, with the allowance of one request.
 pub(super) fn connection(stream: &ClientStream) -> usize {
@@ -31,10 +33,13 @@ pub(super) fn connection(stream: &ClientStream) -> usize {
     }
 }
 
-/// The bytes of a body of this length in transit.
-#[inline]
-pub(super) fn in_transit(length: Option<u64>) -> usize {
-    length.map_or(IN_TRANSIT, |length| length.min(IN_TRANSIT as u64) as usize)
+/// The bytes of a request's body that its reader has after a poll, if it had `before`.
+pub(super) fn handed_out(before: usize, polled: &Poll<Option<Result<Bytes, BodyError>>>) -> usize {
+    let kept = if memory::is_released() { 0 } else { before };
+    match polled {
+        Poll::Ready(Some(Ok(piece))) => IN_TRANSIT.min(kept + piece.len()),
+        _ => kept,
+    }
 }
 
 /// Charges a large response until it is sent, unless its service has done so. Replaces the response
@@ -66,12 +71,4 @@ pub(super) fn piece(piece: Bytes, holder: Holder) -> io::Result<Bytes> {
 /// The error that ends a connection or a stream for which the node has no room.
 pub(super) fn no_memory() -> io::Error {
     io::ErrorKind::OutOfMemory.into()
-}
-
-/// The response to a request for which the node has no room now.
-pub(super) fn unavailable() -> Reply {
-    let body = r#"{"message":"Service Unavailable"}"#;
-    let mut reply = whole(StatusCode::SERVICE_UNAVAILABLE, "application/json", body.into());
-    reply.headers.append_text(Name::parsed(b"Retry-After"), "1");
-    reply
 }

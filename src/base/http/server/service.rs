@@ -10,7 +10,7 @@ use http::{Method, StatusCode, Uri, Version};
 use super::proxies::{InvalidForwardedFor, Proxied, Via};
 use crate::client_stream::ClientStream;
 use crate::memory::Holder;
-use crate::{Body, Headers, Known, Presence, Reply, RequestUri};
+use crate::{Body, Headers, Known, Name, Presence, Reply, RequestUri};
 
 /// Answers requests.
 #[expect(async_fn_in_trait, reason = "a connection stays in one thread")]
@@ -21,6 +21,11 @@ pub trait Service {
     /// Answers a request whose target is too long to be read.
     fn refuse_target(&self, _client: &Client) -> Reply {
         bare(StatusCode::URI_TOO_LONG)
+    }
+
+    /// Answers a request for which the memory budget has no room. The request has lost its body.
+    fn reject_for_memory(&self, _request: Received, _client: &Client) -> Reply {
+        unavailable()
     }
 }
 
@@ -81,6 +86,14 @@ pub(super) fn bare(status: StatusCode) -> Reply {
 /// The response to a request whose host or target is not valid.
 pub fn bad_request() -> Reply {
     whole(StatusCode::BAD_REQUEST, "application/json", r#"{"message":"Bad Request"}"#.into())
+}
+
+/// The response to a request for which the node has no room now.
+pub(super) fn unavailable() -> Reply {
+    let body = r#"{"message":"Service Unavailable"}"#;
+    let mut reply = whole(StatusCode::SERVICE_UNAVAILABLE, "application/json", body.into());
+    reply.headers.append_text(Name::parsed(b"Retry-After"), "1");
+    reply
 }
 
 impl From<InvalidForwardedFor> for Answer {

@@ -6,6 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::event_loop::LazyTimer;
+use crate::time_earned;
 
 /// Time that a new connection gets for its first request while its server drains or stops. A client
 /// can't tell whether a request on a closed connection was processed, so it does not repeat it.
@@ -17,7 +18,7 @@ pub struct Timeouts {
     /// For a request. In HTTP/2 that of the head applies to the first one; a later head that does
     /// not end is the same as none.
     pub read: ReadTimeouts,
-    /// Between two requests, and in HTTP/1.1 to take any more of a response.
+    /// Between two requests, and to take any more of a response.
     pub idle: Duration,
 }
 
@@ -29,8 +30,8 @@ pub struct ReadTimeouts {
     pub head: Duration,
     /// Between two pieces of a body.
     pub idle: Duration,
-    /// For a whole request.
-    pub whole: Option<Duration>,
+    /// The time by which a request may fall behind the [minimum rate](time_earned).
+    pub lag: Option<Duration>,
 }
 
 /// The part of a request that is waited for.
@@ -43,7 +44,7 @@ pub(super) enum Part {
 /// Measures how long a client is waited for. It costs nothing while requests arrive in one piece.
 pub(super) struct WaitTimer {
     timeouts: ReadTimeouts,
-    /// Time spent waiting in this request, without the current wait.
+    /// Time spent waiting in this request and not earned back, without the current wait.
     waited: Duration,
     since: Option<Instant>,
     timer: LazyTimer,
@@ -68,14 +69,19 @@ impl WaitTimer {
         }
     }
 
+    /// Counts bytes of the body. A fast start earns no time for dripping bytes later.
+    pub(super) fn advance(&mut self, bytes: usize) {
+        self.waited = self.waited.saturating_sub(time_earned(bytes));
+    }
+
     /// Waits while there is nothing to read. Ready when a timeout has passed.
     pub(super) fn poll_timeout(&mut self, part: Part, context: &mut Context<'_>) -> Poll<()> {
         let since = *self.since.get_or_insert_with(Instant::now);
         let left = |most: Duration| most.saturating_sub(self.waited);
         let until = since
-            + match self.timeouts.whole {
+            + match self.timeouts.lag {
                 _ if part == Part::Head => left(self.timeouts.head),
-                Some(whole) => left(whole).min(self.timeouts.idle),
+                Some(lag) => left(lag).min(self.timeouts.idle),
                 None => self.timeouts.idle,
             };
         if until <= Instant::now() {

@@ -20,6 +20,7 @@ pub(crate) fn broken(error: BodyError) -> Refusal {
         ))
         .caused_by(Cause::ResponseTooLarge),
         BodyError::Stalled => Refusal::timeout(),
+        BodyError::NoMemory => Refusal::body(error),
         BodyError::Broken(source) => Refusal::network(format!(
             "Execution failed due to a network error communicating with endpoint: {source}"
         ))

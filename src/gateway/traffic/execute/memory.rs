@@ -1,12 +1,13 @@
 //! Charges the bodies that models, templates and functions read whole, and what is made of them, to
 //! their caller's share of the node's memory.
 
+use std::future::poll_fn;
+
 use bytes::Bytes;
-use futures_util::StreamExt;
 
 use crate::message::{Head, Refusal};
-use turnpike_http::memory::{Budget, Charge};
-use turnpike_http::{Body, BodyError, MAX_UNCOUNTED};
+use turnpike_http::memory::{self, Budget, Charge, MAX_INCLUDED, poll_released};
+use turnpike_http::{Body, BodyError, MAX_UNCOUNTED, Reply};
 
 /// The memory for large bodies, which all workers share. Cheap to clone.
 #[derive(Clone, Debug)]
@@ -36,7 +37,7 @@ impl BodyMemory {
         match body {
             Body::Empty => Ok(Bytes::new()),
             Body::Whole(bytes) if bytes.len() as u64 <= limit => Ok(bytes),
-            body => Box::pin(read(self.charge(request), body, limit, refuse)).await,
+            body => Box::pin(self.read(self.charge(request), body, limit, refuse)).await,
         }
     }
 
@@ -49,7 +50,7 @@ impl BodyMemory {
     ) -> Result<Bytes, Refusal> {
         let bytes = made.into();
         if bytes.len() <= MAX_UNCOUNTED {
-            return Ok(bytes);
+            return memory::keep(request.holder(), bytes).ok_or_else(no_room);
         }
         Box::pin(self.0.hold(request.holder(), bytes)).await.ok_or_else(exhausted)
     }
@@ -58,34 +59,70 @@ impl BodyMemory {
     pub(crate) fn charge(&self, request: &Head) -> Charge {
         self.0.charge_body(request.holder())
     }
+
+    async fn read(
+        &self,
+        mut charge: Charge,
+        body: Body,
+        limit: u64,
+        refuse: fn(BodyError) -> Refusal,
+    ) -> Result<Bytes, Refusal> {
+        let (length, mut pieces) = match body {
+            Body::Stream { length, bytes } if length.is_none_or(|it| it <= limit) => {
+                (length, bytes)
+            }
+            body => return body.whole(limit).await.map_err(refuse),
+        };
+        let declared = length.unwrap_or(0) as usize;
+        let mut room = self.room_for(0, declared);
+        grow(&mut charge, room).await?;
+        let mut whole = Vec::new();
+        while let Some(piece) = poll_fn(|task| poll_released(&mut pieces, task)).await {
+            let piece = piece.map_err(refuse)?;
+            let total = whole.len() + piece.len();
+            if total as u64 > limit {
+                return Err(refuse(BodyError::TooLong { limit }));
+            }
+            if total > room {
+                room = self.room_for(total, declared);
+                grow(&mut charge, room).await?;
+            }
+            if total <= declared {
+                whole.reserve_exact(room - whole.len());
+            }
+            reserve(&mut whole, total);
+            whole.extend_from_slice(&piece);
+        }
+        Ok(if whole.len() <= MAX_INCLUDED { whole.into() } else { charge.attach(whole.into()) })
+    }
+
+    /// The memory for a body of which `arrived` bytes are here. A body takes memory as it grows. But
+    /// unfinished bodies could fill the limit and wait for each other, so near the limit, a large
+    /// body reserves its declared length.
+    fn room_for(&self, arrived: usize, declared: usize) -> usize {
+        let is_near_limit = || {
+            let (used, limit) = self.0.bodies();
+            used + 2 * declared >= limit / 4
+        };
+        if declared > MAX_UNCOUNTED && is_near_limit() {
+            return declared.max(arrived);
+        }
+        declared.min(2 * arrived).max(arrived)
+    }
 }
 
-async fn read(
-    mut charge: Charge,
-    body: Body,
-    limit: u64,
-    refuse: fn(BodyError) -> Refusal,
-) -> Result<Bytes, Refusal> {
-    let (length, mut pieces) = match body.gathered(MAX_UNCOUNTED as u64).await.map_err(refuse)? {
-        Body::Stream { length, bytes } if length.is_none_or(|it| it <= limit) => (length, bytes),
-        body => return body.whole(limit).await.map_err(refuse),
-    };
-    // A body without a length takes memory as it grows.
-    let declared = length.unwrap_or(0) as usize;
-    grow(&mut charge, declared).await?;
-    let mut whole = Vec::new();
-    while let Some(piece) = pieces.next().await.transpose().map_err(refuse)? {
-        let total = whole.len() + piece.len();
-        if total as u64 > limit {
-            return Err(refuse(BodyError::TooLong { limit }));
+/// Charges a large response that no phase has charged, such as a cached one. The server would do so
+/// too, but only after the request has been recorded as a success.
+#[inline]
+pub(super) fn hold_response(result: &mut Result<Reply, Refusal>, request: &Head) {
+    if let Ok(Reply { body: Body::Whole(bytes), .. }) = result
+        && bytes.len() > MAX_UNCOUNTED
+    {
+        match memory::hold(request.holder(), std::mem::take(bytes)) {
+            Some(held) => *bytes = held,
+            None => *result = Err(exhausted()),
         }
-        if total > declared {
-            grow(&mut charge, total).await?;
-        }
-        reserve(&mut whole, total.max(declared));
-        whole.extend_from_slice(&piece);
     }
-    Ok(charge.attach(whole.into()))
 }
 
 /// Makes room for `total` bytes. Doubling the buffer would take much more than is charged.
@@ -97,7 +134,15 @@ pub(super) fn reserve(buffer: &mut Vec<u8>, total: usize) {
 
 /// Waits until a charge covers a body of this length.
 pub(super) async fn grow(charge: &mut Charge, length: usize) -> Result<(), Refusal> {
-    if length <= MAX_UNCOUNTED || charge.grow_to(length).await { Ok(()) } else { Err(exhausted()) }
+    if length <= MAX_INCLUDED || charge.grow_to(length).await {
+        return Ok(());
+    }
+    Err(if length > MAX_UNCOUNTED { exhausted() } else { no_room() })
+}
+
+/// The refusal of a request for which the budget of all callers has no room.
+pub(super) fn no_room() -> Refusal {
+    Refusal::body(BodyError::NoMemory)
 }
 
 /// The refusal of a request for whose body there is no room.

@@ -183,8 +183,22 @@ impl Execute {
         )
     }
 
+    /// Rejects a request for which the node has no room, and records that for its stage.
+    pub(crate) fn reject_for_memory(&self, request: Request) -> Reply {
+        let outcome = &mut Outcome::new(&self.owner, &request, Instant::now());
+        let found =
+            endpoint::locate(&self.directory, &self.backends.limits, request, None, outcome);
+        if found.is_ok() {
+            self.monitor.begin(outcome);
+        }
+        let mut reply = self.finish(Err(memory::no_room()), outcome);
+        reply.headers.append_text(turnpike_http::Name::parsed(b"Retry-After"), "1");
+        reply
+    }
+
     /// Renders a refusal, if there is one, and records the outcome: metrics, logs, request trace.
-    fn finish(&self, result: Result<Reply, Refusal>, outcome: &mut Outcome) -> Reply {
+    fn finish(&self, mut result: Result<Reply, Refusal>, outcome: &mut Outcome) -> Reply {
+        memory::hold_response(&mut result, outcome.context().head());
         let (mut reply, refusal) = match result {
             Ok(reply) => (reply, None),
             Err(refusal) => {

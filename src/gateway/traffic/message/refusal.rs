@@ -276,6 +276,7 @@ impl Refusal {
         match error {
             BodyError::TooLong { limit } => Self::too_large(limit),
             BodyError::Stalled => Self::bad_request(StatusCode::REQUEST_TIMEOUT, "Request Timeout"),
+            BodyError::NoMemory => Self::busy(error.to_string()),
             BodyError::Broken(_) => Self::bad_request(StatusCode::BAD_REQUEST, "Bad Request"),
         }
     }

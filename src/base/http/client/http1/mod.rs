@@ -35,9 +35,10 @@ use http::{Method, StatusCode};
 use rustls::ClientConfig;
 use tokio::time::Instant;
 
-use super::pool::{Pool, Pools, RequestKind};
+use super::pool::{Pool, Pools, RequestKind, Settings};
 use super::{Denied, EndpointTls, Origin, Tunnel};
 use crate::event_loop::{LazyTimer, end_of_turn};
+use crate::memory::Holder;
 use crate::{Body, BodyError, Headers, Presence};
 use attempts::{Attempts, Progress, is_repeatable};
 use connection::{Connection, MAX_COPIED};
@@ -62,6 +63,7 @@ const SWEEP: Duration = Duration::from_secs(1);
 pub struct Client {
     lanes: Rc<Lanes>,
     max_requests: u32,
+    max_streams: u32,
     tls: Arc<ClientConfig>,
     /// Timers that earlier calls have set, and that mostly need not be set again.
     timers: RefCell<Vec<LazyTimer>>,
@@ -109,6 +111,8 @@ pub struct Exchange {
     pub is_buffered: bool,
     /// The caller. A slow call ends when it leaves.
     pub caller: Option<Weak<dyn Presence>>,
+    /// Whom the start of a response is charged to while the rest is awaited.
+    pub holder: Holder,
     /// If set, it gets the target and the result of each attempt.
     pub attempts: Option<RefCell<Vec<(SocketAddr, String)>>>,
     /// Whether the call is a mirrored request, which must not affect how callers are served.
@@ -281,8 +285,8 @@ impl Client {
     }
 
     fn with(tls: Arc<ClientConfig>, lanes: Lanes) -> Self {
-        let max_requests = lanes.pools.settings().max_requests;
-        Self { lanes: Rc::new(lanes), max_requests, tls, timers: RefCell::default() }
+        let Settings { max_requests, max_streams, .. } = *lanes.pools.settings();
+        Self { lanes: Rc::new(lanes), max_requests, max_streams, tls, timers: RefCell::default() }
     }
 
     /// A task that closes unusable idle connections until the client is dropped. Without it they
@@ -308,16 +312,18 @@ impl Client {
         exchange: &mut Exchange,
         started: Instant,
     ) -> Result<Answer, Error> {
-        if !is_repeatable(call) && !exchange.extension.as_ref().is_some_and(|it| it.is_http2()) {
+        let is_http2 = exchange.extension.as_ref().is_some_and(|it| it.is_http2());
+        if !is_repeatable(call) && !is_http2 {
             // Such a request is sent right after the check of its connection. Waiting first still
             // sends it together with the other requests of this turn. No wait may follow before its
             // attempt starts, or all of them would see the same number in flight.
             end_of_turn().await;
         }
         let lane = self.lanes.of(call, exchange.chosen_pool());
-        if lane.pool.in_flight.has_reached(self.max_requests) {
+        let limit = if is_http2 { self.max_streams } else { self.max_requests };
+        if lane.pool.in_flight.has_reached(limit) {
             lane.pool.rejected.fetch_add(1, Relaxed);
-            return Err(Error::Overloaded(lane.pool.name.clone(), self.max_requests));
+            return Err(Error::Overloaded(lane.pool.name.clone(), limit));
         }
         lane.requests.update(|count| count + u64::from(!exchange.is_copy));
         let progress = Progress::default();

@@ -37,7 +37,7 @@ impl Attempts<'_> {
     ) -> Result<Answer, Error> {
         let grpc = extension.grpc();
         let body = self.progress.take_body().unwrap_or_else(|| kept_body(self.call));
-        let mut upload = Upload::new(body, grpc.cloned());
+        let mut upload = Upload::new(body, grpc.cloned(), extension.holder);
         let mut chosen = if side == 0 { self.choose(self.started, &[]) } else { self.untried() };
         let mut unprocessed = 0;
         loop {
@@ -119,7 +119,8 @@ impl Client {
     ) -> Result<Answer, Error> {
         let probing = async {
             let channel = open_channel(self.open((address, None), call, || {}).await?).await?;
-            let sent = send(&channel, call, &mut Upload::new(kept_body(call), None), grpc).await;
+            let mut upload = Upload::new(kept_body(call), None, Default::default());
+            let sent = send(&channel, call, &mut upload, grpc).await;
             let (stream, response) = sent.map_err(|broken| error_of(broken, None))?;
             let terms = Terms { call, exchange: &Exchange::default(), started: Instant::now() };
             let mut answer =

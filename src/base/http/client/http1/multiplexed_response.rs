@@ -9,6 +9,7 @@ use futures_util::stream;
 use h2::{Reason, RecvStream};
 use http::{Method, StatusCode};
 use http_for_h2::{HeaderMap, Response};
+use tokio::task::spawn_local;
 
 use super::lane::Lease;
 use super::response::{READ_AT_ONCE, Terms};
@@ -18,7 +19,7 @@ use crate::client::http2::Stream;
 use crate::client::pool::RequestKind;
 use crate::event_loop::LazyTimer;
 use crate::grpc::{self, Code};
-use crate::http2::{Arrived, Inbox, from_map};
+use crate::http2::{Arrived, Inbox, Trailers, body_error, from_map};
 use crate::memory::Holder;
 use crate::{Body, BodyError, ByteStream, FieldValue, Known};
 
@@ -52,7 +53,7 @@ impl Receiving {
         };
         self.grpc.take_if(|call| !is_grpc(call)).inspect(|call| call.withdraw());
         let has_body = terms.call.method != Method::HEAD && !matches!(status.as_u16(), 204 | 304);
-        let body = match has_body.then(|| Inbox::open(body, holder)) {
+        let body = match has_body.then(|| Inbox::open(body, holder, Trailers::Kept)) {
             Some(Arrived::Whole(bytes, None))
                 if bytes.is_empty() && grpc::Call::has_status(&head.headers) =>
             {
@@ -66,10 +67,12 @@ impl Receiving {
                 self.complete(trailers, kind);
                 Body::Whole(bytes)
             }
-            Some(Arrived::Partly(inbox)) if let Some(call) = self.grpc.clone() => {
+            Some(Arrived::Partly(inbox, copying)) if let Some(call) = self.grpc.clone() => {
+                spawn_local(copying);
                 Body::Stream { length: None, bytes: self.messages(inbox, call, kind()) }
             }
-            Some(Arrived::Partly(inbox)) => {
+            Some(Arrived::Partly(inbox, copying)) => {
+                spawn_local(copying);
                 let length = headers.last(Known::ContentLength).and_then(FieldValue::number);
                 // As in HTTP/1.1, a short body is read before the caller gets a status.
                 let length = length.filter(|it| *it > READ_AT_ONCE || !terms.exchange.is_buffered);
@@ -164,11 +167,12 @@ impl Receiving {
     fn fail(&mut self, error: h2::Error, kind: RequestKind) -> BodyError {
         // Other errors are this node's: the caller's upload has failed, or memory is short.
         let is_backends = error.is_remote() || error.is_io() || error.is_library();
-        let error = explain(error, self.grpc.as_ref());
+        let converted = body_error(&error);
+        explain(error, self.grpc.as_ref());
         if is_backends {
             self.report(false, || kind);
         }
-        BodyError::Broken(error.to_string())
+        converted
     }
 
     fn report(&mut self, is_success: bool, kind: impl FnOnce() -> RequestKind) {

@@ -1,6 +1,9 @@
 //! Receives a response: its head, then its body whole or as a stream, and tells the pool how it
 //! went.
 
+use std::future::poll_fn;
+use std::pin::{Pin, pin};
+use std::task::Poll;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
@@ -17,6 +20,7 @@ use super::waiting::{Patience, Waiting};
 use super::wire::Head;
 use super::{Answer, Call, Error, Exchange};
 use crate::client::pool::RequestKind;
+use crate::memory::{Account, MAX_INCLUDED};
 use crate::{Body, BodyError, ByteStream, Headers, Known};
 
 /// Maximum length of a response body that is read before the response is returned, in bytes. So its
@@ -88,8 +92,12 @@ pub(super) async fn receive(
     let ending = Ending { lease, status, keep_alive, announced };
     let body = match framing {
         Framing::None => Body::Empty,
+        Framing::Length(length) if length <= READ_AT_ONCE.min(connection.buffer.len() as u64) => {
+            Body::Whole(connection.buffer.take(length as usize))
+        }
         Framing::Length(length) if length <= READ_AT_ONCE => {
-            Body::Whole(connection.read_exactly(length as usize).await?)
+            let rest = pin!(connection.read_exactly(length as usize));
+            Body::Whole(holding(length as usize, terms.exchange, rest).await?)
         }
         Framing::Length(_) | Framing::Chunked | Framing::UntilClose => {
             let body = Box::pin(long_body(connection, framing, ending, &headers, terms)).await?;
@@ -98,6 +106,21 @@ pub(super) async fn receive(
     };
     terms.exchange.ended.set(Some(ending.complete(connection, || terms.call.kind())));
     Ok(Answer { status, headers, body })
+}
+
+/// Reads more of a response. If that has to wait, the buffer of this size is charged meanwhile.
+fn holding<T>(
+    size: usize,
+    exchange: &Exchange,
+    mut reading: Pin<&mut impl Future<Output = Result<T, Error>>>,
+) -> impl Future<Output = Result<T, Error>> {
+    let mut account = Account::<MAX_INCLUDED>::default();
+    poll_fn(move |task| match reading.as_mut().poll(task) {
+        Poll::Pending if !account.set(exchange.holder, size) => {
+            Poll::Ready(Err(BodyError::NoMemory.into()))
+        }
+        polled => polled,
+    })
 }
 
 /// Whether a response is a stream of server-sent events, which has no end to wait for.
@@ -121,7 +144,8 @@ async fn long_body(
     let is_whole = exchange.is_buffered && !is_event_stream(headers);
     let (mut reading, mut start) = (Reading::new(connection, framing), BytesMut::new());
     while is_whole && length.is_none() && start.len() as u64 <= READ_AT_ONCE {
-        let Some(piece) = reading.next().await? else {
+        let next = holding(start.capacity(), exchange, pin!(reading.next())).await?;
+        let Some(piece) = next else {
             exchange.ended.set(Some(ending.complete(reading.connection, || call.kind())));
             return Ok(Body::Whole(start.freeze()));
         };

@@ -10,6 +10,7 @@ use tokio::io::AsyncWrite;
 
 use super::Error;
 use crate::event_loop::{Batched, Transport};
+use crate::memory::poll_released;
 use crate::splice::Sink;
 use crate::{BodyError, ByteStream};
 
@@ -60,7 +61,9 @@ impl Upload {
             }
             ready!(Pin::new(&mut *stream).poll_flush(task)).map_err(Error::Network)?;
             let Some((body, left)) = &mut self.source else { return Poll::Ready(Ok(())) };
-            match ready!(body.as_mut().poll_next(task)).transpose()? {
+            // An empty piece would still keep its buffer.
+            (*head, *piece) = Default::default();
+            match ready!(poll_released(body, task)).transpose()? {
                 Some(next) => {
                     *left = left.checked_sub(next.len() as u64).ok_or_else(other_length)?;
                     *piece = match &self.sink {

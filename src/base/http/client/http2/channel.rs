@@ -7,15 +7,14 @@ use std::rc::Rc;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures_util::FutureExt;
-use h2::client::{Builder, SendRequest};
+use h2::client::{Builder, Connection, SendRequest};
 use tokio::io::AsyncRead;
 use tokio::time::Instant;
 
 use super::socket::Socket;
 use crate::event_loop::{Batched, Transport};
-use crate::http2::{MAX_HEADERS, MAX_UNSENT, STREAM_WINDOW};
+use crate::http2::{Intake, MAX_HEADERS, MAX_UNSENT, Piece, STREAM_WINDOW};
 
 /// Maximum number of streams of a connection. Further calls open another connection.
 const MAX_STREAMS: usize = 100;
@@ -27,7 +26,7 @@ const CONNECTION_WINDOW: u32 = 4 * MAX_STREAMS as u32 * STREAM_WINDOW;
 
 /// A connection. It closes when this is dropped and its streams have ended.
 pub(in crate::client) struct Channel {
-    pub(super) sender: RefCell<SendRequest<Bytes>>,
+    pub(super) sender: RefCell<SendRequest<Piece>>,
     pub(super) streams: Cell<usize>,
     pub(super) canceled: Cell<u32>,
     /// Held by each upload that waits for the server. Such an upload may have used up the window of
@@ -52,18 +51,24 @@ impl Channel {
             .max_send_buffer_size(MAX_UNSENT)
             // Late frames of canceled streams would count toward this limit.
             .max_local_error_reset_streams(None);
+        let intake = Intake::default();
+        let frames = intake.frames.clone();
         let (sender, connection) =
-            builder.handshake(Socket(stream)).await.map_err(io::Error::other)?;
+            builder.handshake(Socket(stream, intake)).await.map_err(io::Error::other)?;
         let mut connection = Box::new(connection);
-        poll_fn(|task| match connection.poll_unpin(task) {
-            Poll::Ready(_) => Poll::Ready(Err(io::Error::other(
+        let poll = move |connection: &mut Connection<_, _>, task: &mut Context<'_>| {
+            frames.reset();
+            connection.poll_unpin(task).map(drop)
+        };
+        poll_fn(|task| match poll(&mut *connection, task) {
+            Poll::Ready(()) => Poll::Ready(Err(io::Error::other(
                 "the target did not accept HTTP/2; check the pool's protocol and protocol version",
             ))),
             Poll::Pending if connection.max_concurrent_send_streams() > 0 => Poll::Ready(Ok(())),
             Poll::Pending => Poll::Pending,
         })
         .await?;
-        tokio::task::spawn_local(connection.map(drop));
+        tokio::task::spawn_local(poll_fn(move |task| poll(&mut *connection, task)));
         let used = Cell::new(Instant::now());
         Ok(Rc::new(Self {
             sender: sender.into(),

@@ -7,9 +7,10 @@ use std::task::{Context, Poll};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use crate::event_loop::{Batched, Transport};
+use crate::http2::Intake;
 
 /// A stream whose flushes take effect at the end of the turn.
-pub(super) struct Socket<S>(pub(super) Batched<S>);
+pub(super) struct Socket<S>(pub(super) Batched<S>, pub(super) Intake);
 
 impl<S: AsyncRead + Transport> AsyncRead for Socket<S> {
     fn poll_read(
@@ -17,7 +18,8 @@ impl<S: AsyncRead + Transport> AsyncRead for Socket<S> {
         task: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.0).poll_read(task, buffer)
+        let Self(stream, intake) = &mut *self;
+        intake.poll_read(stream, task, buffer)
     }
 }
 

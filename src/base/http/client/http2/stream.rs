@@ -12,7 +12,8 @@ use http_for_h2::{Request, Response};
 
 use super::channel::Channel;
 use crate::event_loop::OwnedTask;
-use crate::http2::{MAX_PIECE, Outlet};
+use crate::http2::{MAX_PIECE, Meter, Outlet, Piece};
+use crate::memory::{Account, Holder, MAX_INCLUDED, poll_released};
 use crate::{Body, BodyError, ByteStream, grpc};
 
 /// Maximum length of the start of a streamed body that is kept for another attempt, in bytes.
@@ -34,25 +35,38 @@ pub(in crate::client) struct Upload {
     whole: Bytes,
     source: Option<ByteStream>,
     /// A copy of all bytes from `source`.
-    kept: Option<Vec<u8>>,
+    kept: Option<(Vec<u8>, Account<MAX_INCLUDED>)>,
     unsent: Bytes,
+    /// Length of the piece from `source` whose end is `unsent`.
+    piece_length: usize,
+    /// Charges the pieces from `source` while they wait in `h2`.
+    meter: Rc<Meter>,
     blocking: Option<Rc<()>>,
     call: Option<Rc<grpc::Call>>,
 }
 
 impl Upload {
-    pub(in crate::client) fn new(body: Body, call: Option<Rc<grpc::Call>>) -> Self {
+    pub(in crate::client) fn new(body: Body, call: Option<Rc<grpc::Call>>, holder: Holder) -> Self {
         let (whole, source) = match body {
             Body::Empty => (Bytes::new(), None),
             Body::Whole(bytes) => (bytes, None),
             Body::Stream { bytes, .. } => (Bytes::new(), Some(bytes)),
         };
-        Self { unsent: whole.clone(), whole, source, kept: Some(Vec::new()), blocking: None, call }
+        Self {
+            unsent: whole.clone(),
+            whole,
+            source,
+            kept: Some(Default::default()),
+            piece_length: 0,
+            meter: Meter::new(holder, MAX_INCLUDED),
+            blocking: None,
+            call,
+        }
     }
 
     /// Starts over. Returns `false` if that is no longer possible.
     pub(in crate::client) fn rewind(&mut self) -> bool {
-        let Some(kept) = &self.kept else { return false };
+        let Some((kept, _)) = &self.kept else { return false };
         self.unsent = if kept.is_empty() { self.whole.clone() } else { kept.clone().into() };
         true
     }
@@ -61,10 +75,30 @@ impl Upload {
         self.unsent.is_empty() && self.source.is_none()
     }
 
+    /// Copies a piece for another attempt. Without room, there is no other attempt.
+    fn keep(&mut self, piece: &[u8]) {
+        self.kept.take_if(|(kept, _)| kept.len() + piece.len() > MAX_KEPT);
+        let Some((kept, account)) = &mut self.kept else { return };
+        kept.extend_from_slice(piece);
+        if !account.set(self.meter.holder, kept.capacity()) {
+            self.kept = None;
+        }
+    }
+
+    /// The source charges a piece until its next poll, so the piece's last part takes over.
+    fn next_part(&mut self) -> Result<Piece, BodyError> {
+        let bytes = self.unsent.split_to(self.unsent.len().min(MAX_PIECE));
+        let mut charge = None;
+        if self.unsent.is_empty() && self.source.is_some() {
+            charge = Some(Rc::new(self.meter.take(self.piece_length).ok_or(BodyError::NoMemory)?));
+        }
+        Ok(Piece { bytes, _charge: charge })
+    }
+
     /// Ready when all is sent, or when the server wants no more.
     fn poll(
         &mut self,
-        outlet: &mut Outlet<Bytes>,
+        outlet: &mut Outlet,
         channel: &Channel,
         task: &mut Context<'_>,
     ) -> Poll<Result<(), BodyError>> {
@@ -72,13 +106,13 @@ impl Upload {
             while self.unsent.is_empty()
                 && let Some(source) = &mut self.source
             {
-                let Some(piece) = ready!(source.as_mut().poll_next(task)?) else {
+                let Some(piece) = ready!(poll_released(source, task)?) else {
                     self.source = None;
                     break;
                 };
-                self.kept.take_if(|kept| kept.len() + piece.len() > MAX_KEPT);
-                self.kept.iter_mut().for_each(|kept| kept.extend_from_slice(&piece));
+                self.keep(&piece);
                 self.call.iter().for_each(|call| call.touch());
+                self.piece_length = piece.len();
                 self.unsent = piece;
             }
             let room = outlet.poll_room(self.unsent.len(), task);
@@ -86,7 +120,7 @@ impl Upload {
             if ready!(room).is_none() {
                 return Poll::Ready(Ok(()));
             }
-            let piece = self.unsent.split_to(self.unsent.len().min(MAX_PIECE));
+            let piece = self.next_part()?;
             if outlet.stream.send_data(piece, self.is_sent()).is_err() || self.is_sent() {
                 return Poll::Ready(Ok(()));
             }
@@ -99,7 +133,7 @@ pub(in crate::client) struct Stream {
     channel: Rc<Channel>,
     response: ResponseFuture,
     /// Set while the request is being sent.
-    outlet: Option<Outlet<Bytes>>,
+    outlet: Option<Outlet>,
     uploading: Option<OwnedTask>,
     pub(in crate::client) has_ended: bool,
 }
@@ -158,6 +192,9 @@ impl Stream {
             match (&upload.call, error) {
                 (Some(call), BodyError::TooLong { .. }) => {
                     call.abandon(grpc::Code::RESOURCE_EXHAUSTED, "The request is too large")
+                }
+                (Some(call), BodyError::NoMemory) => {
+                    call.abandon(grpc::Code::RESOURCE_EXHAUSTED, "The gateway is short of memory")
                 }
                 (Some(call), BodyError::Stalled) => {
                     call.abandon(grpc::Code::DEADLINE_EXCEEDED, "The request took too long")

@@ -27,6 +27,8 @@ pub struct Settings {
     pub grpc_idle_timeout: Duration,
     /// Maximum number of requests in flight to one pool.
     pub max_requests: u32,
+    /// The maximum for a pool with HTTP/2, whose requests share connections.
+    pub max_streams: u32,
     /// The name servers. If there are none, those of `/etc/resolv.conf` are used.
     pub name_servers: Vec<SocketAddr>,
     /// The addresses that may be called.
@@ -40,6 +42,7 @@ impl Default for Settings {
             idle_timeout: Duration::from_secs(50),
             grpc_idle_timeout: Duration::from_secs(600),
             max_requests: u32::MAX,
+            max_streams: u32::MAX,
             name_servers: Vec::new(),
             destinations: Destinations::any(),
         }

@@ -10,14 +10,11 @@ use super::connection::{Connection, Socket};
 use crate::splice::Link;
 use crate::{Body, BodyError, ByteStream, MAX_UNCOUNTED};
 
-/// The body of the request whose head was read last.
-pub(super) fn of<S: Socket>(shared: &Rc<RefCell<Connection<S>>>) -> Body {
+/// Gives the request whose head was read last its body, unless that has arrived with the head.
+pub(super) fn attach<S: Socket>(shared: &Rc<RefCell<Connection<S>>>, body: &mut Body) {
     let mut connection = shared.borrow_mut();
-    if let Some(bytes) = connection.take_whole_body() {
-        return Body::Whole(bytes);
-    }
     if connection.framing().is_at_end() {
-        return Body::Empty;
+        return;
     }
     let (length, answered) = (connection.framing().left(), connection.answered());
     let (shared, reader) = (Rc::downgrade(shared), connection.new_reader());
@@ -36,5 +33,5 @@ pub(super) fn of<S: Socket>(shared: &Rc<RefCell<Connection<S>>>) -> Body {
     });
     let bytes: ByteStream = Box::pin(pieces);
     link.inspect(|link| link.register(&bytes));
-    Body::Stream { length, bytes }
+    *body = Body::Stream { length, bytes };
 }

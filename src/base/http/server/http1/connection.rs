@@ -18,12 +18,12 @@ use super::framing::Framing;
 use super::head::{Fault, HeadReader, Terms};
 use crate::client_stream::ClientStream;
 use crate::event_loop::{Batched, HEAD_READ, LazyTimer, ReadBuffer, Transport, body_read};
-use crate::memory::{Account, Holder, Pace};
+use crate::memory::{self, Account, Holder, MAX_INCLUDED, Pace};
 use crate::server::charges;
 use crate::server::service::{Client, Received};
 use crate::server::timeouts::{Part, Timeouts, WaitTimer};
 use crate::splice::{Link, Sink};
-use crate::{BodyError, MAX_UNCOUNTED, Presence};
+use crate::{Body, BodyError, MAX_UNCOUNTED, Presence};
 
 /// What HTTP is spoken on.
 pub(in crate::server) trait Socket: AsyncRead + Transport {}
@@ -52,6 +52,8 @@ pub(super) enum NoRequest {
     Ended,
     /// What it has sent is refused.
     Refused(Fault),
+    /// The budget has no room for this request.
+    NoMemory(Box<Received>),
 }
 
 pub(super) struct Connection<S> {
@@ -75,9 +77,13 @@ pub(super) struct Connection<S> {
     has_ended: bool,
     /// Held by the reader of the request's body.
     reader: Weak<()>,
-    /// Whom the current request is charged to, and the bytes that it takes.
+    /// Whom the current request is charged to, and the bytes of its head and of a short body.
     holder: Holder,
     held: usize,
+    /// The bytes of a streamed body that its reader has.
+    handed_out: usize,
+    /// The bytes of the response that the client has last been too slow for.
+    blocked: usize,
     account: Account<{ charges::ALLOWANCE }>,
     pace: Pace,
     /// The declared length of the request's body, or else the bytes of it that have arrived.
@@ -116,6 +122,8 @@ impl<S: Socket> Connection<S> {
             reader: Weak::new(),
             holder: client.holder(),
             held: 0,
+            handed_out: 0,
+            blocked: 0,
             account: Account::default(),
             pace: Pace::default(),
             body_size: 0,
@@ -202,12 +210,15 @@ impl<S: Socket> Connection<S> {
         loop {
             if let arrived @ 1.. = self.buffer.len() {
                 let head = self.head.read(&mut self.buffer).inspect_err(|_| self.buffer.release());
-                if let Some(head) = head.map_err(NoRequest::Refused)? {
+                if let Some(mut head) = head.map_err(NoRequest::Refused)? {
                     (self.framing, self.idle_until, self.sent_at) = (head.framing, None, None);
                     if let Some(holder) = client.named_holder(&head.request.headers) {
                         self.holder = holder;
                     }
-                    self.charge_request(arrived)?;
+                    if !self.begin_request(arrived - self.buffer.len(), &mut head.request.body) {
+                        (self.held, head.request.body) = (0, Body::Empty);
+                        return Poll::Ready(Err(NoRequest::NoMemory(Box::new(head.request))));
+                    }
                     return Poll::Ready(Ok((head.request, head.terms)));
                 }
             }
@@ -238,27 +249,37 @@ impl<S: Socket> Connection<S> {
         Poll::Ready(false)
     }
 
-    /// Charges a new request, of which this many bytes have arrived.
+    /// Charges a request with a head of this length, and sets its body if that is complete. Returns
+    /// `false` if there is no room.
     #[inline]
-    fn charge_request(&mut self, arrived: usize) -> Result<(), NoRequest> {
-        (self.body_size, self.held) = (0, arrived);
-        if !self.framing.is_at_end() {
-            let length = self.framing.left();
-            self.body_size = length.unwrap_or(0) as usize;
-            self.held += charges::in_transit(length);
-        }
+    fn begin_request(&mut self, head: usize, body: &mut Body) -> bool {
+        (self.held, self.handed_out, self.blocked) = (charges::HEAD_COPIES * head, 0, 0);
+        self.body_size = self.framing.left().unwrap_or(0) as usize;
         self.pace.restart();
-        if self.account.set(self.holder, self.held) {
-            return Ok(());
+        if let Some(whole) = self.take_whole_body() {
+            self.held += if whole.len() <= MAX_INCLUDED { whole.len() } else { 0 };
+            let Some(whole) = memory::keep(self.holder, whole) else { return false };
+            *body = Body::Whole(whole);
         }
-        self.held = 0;
-        self.buffer.release();
-        Err(NoRequest::Refused(Fault::NoMemory))
+        self.charge()
+    }
+
+    /// Charges the current request. Returns `false` if there is no room.
+    #[inline]
+    fn charge(&mut self) -> bool {
+        self.account
+            .set(self.holder, self.held + self.buffer.len() + self.handed_out + self.blocked)
+    }
+
+    /// Notes that all of a streamed response has been sent so far.
+    pub(super) fn unblock(&mut self) {
+        self.blocked = 0;
+        self.charge();
     }
 
     fn poll_head_timeout(&mut self, task: &mut Context<'_>) -> Poll<NoRequest> {
-        self.held = 0;
-        if !self.account.set(self.holder, self.buffer.len())
+        (self.held, self.handed_out) = (0, 0);
+        if !self.account.set(self.holder, self.buffer.capacity())
             || self.pace.must_give_way(self.holder, 0, task)
         {
             self.buffer.clear();
@@ -300,7 +321,7 @@ impl<S: Socket> Connection<S> {
 
     /// The body, if it is short and has arrived with its head. This must follow each head, because
     /// it releases the thread's buffer.
-    pub(super) fn take_whole_body(&mut self) -> Option<Bytes> {
+    fn take_whole_body(&mut self) -> Option<Bytes> {
         let here = self.buffer.len().min(MAX_UNCOUNTED) as u64;
         let is_whole = self.framing.left().is_some_and(|left| left <= here);
         let body = is_whole.then(|| self.framing.take(&mut self.buffer)).flatten();
@@ -308,8 +329,22 @@ impl<S: Socket> Connection<S> {
         body
     }
 
-    /// Reads the next piece of the body.
+    /// Reads the next piece of the body, and charges it while its reader has it.
     pub(super) fn poll_body(
+        &mut self,
+        link: Option<&Link>,
+        task: &mut Context<'_>,
+    ) -> Poll<Option<Result<Bytes, BodyError>>> {
+        let polled = self.poll_piece(link, task);
+        self.handed_out = charges::handed_out(self.handed_out, &polled);
+        if self.charge() {
+            return polled;
+        }
+        self.handed_out = 0;
+        Poll::Ready(Some(Err(BodyError::NoMemory)))
+    }
+
+    fn poll_piece(
         &mut self,
         link: Option<&Link>,
         task: &mut Context<'_>,
@@ -358,6 +393,7 @@ impl<S: Socket> Connection<S> {
 
     fn count_piece(&mut self, length: usize) {
         self.pace.advance(length);
+        self.wait_timer.advance(length);
         if self.framing.left().is_none() {
             self.body_size = self.body_size.saturating_add(length);
         }
@@ -396,7 +432,7 @@ impl<S: Socket> Connection<S> {
 
     /// Reads past the rest of the body.
     pub(super) fn poll_discard(&mut self, task: &mut Context<'_>) -> Poll<Result<(), BodyError>> {
-        while ready!(self.poll_body(None, task)).transpose()?.is_some() {}
+        while ready!(self.poll_piece(None, task)).transpose()?.is_some() {}
         self.wait_timer.begin();
         Poll::Ready(Ok(()))
     }
@@ -442,10 +478,8 @@ impl<S: Socket> Connection<S> {
     /// Waits while the client takes no more of a response. Ready if the response is given up.
     fn poll_blocked(&mut self, size: usize, task: &mut Context<'_>) -> Poll<()> {
         let encrypted = if self.is_plain() { 0 } else { charges::ENCRYPTED };
-        let held = self.held + size.min(charges::IN_TRANSIT) + encrypted;
-        if !self.account.set(self.holder, held)
-            || self.pace.must_give_way(self.holder, size.max(1), task)
-        {
+        self.blocked = size.min(charges::IN_TRANSIT) + encrypted;
+        if !self.charge() || self.pace.must_give_way(self.holder, size.max(1), task) {
             return Poll::Ready(());
         }
         self.poll_idle(task)

@@ -54,7 +54,6 @@ pub(super) enum Fault {
     TargetTooLong,
     TooLarge,
     TooSlow,
-    NoMemory,
 }
 
 /// Reads heads that may arrive in pieces.

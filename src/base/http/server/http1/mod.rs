@@ -29,7 +29,7 @@ use tokio::sync::Notify;
 use tokio::time::{Sleep, sleep, timeout};
 
 use super::charges;
-use super::service::{Answer, Client, Opening, Service, bare};
+use super::service::{Answer, Client, Opening, Received, Service, bare};
 use super::timeouts::{FIRST_REQUEST, Timeouts};
 use crate::{Body, Reply};
 use connection::{Connection, NoRequest, Socket};
@@ -121,14 +121,10 @@ impl Server {
         let mut writer = Writer::new(&connection, &self.date);
         let mut grace = None;
         loop {
-            let next = poll_fn(|task| {
-                let polled = connection.borrow_mut().poll_request(client, task);
-                let must_end = polled.is_pending() && self.is_stopping.get();
-                if must_end { poll_stop(&connection, &mut grace, task).map(Err) } else { polled }
-            });
+            let next = poll_fn(|task| self.poll_request(&connection, client, &mut grace, task));
             let (mut reply, mut terms) = match next.await {
                 Ok((mut request, terms)) => {
-                    request.body = body::of(&connection);
+                    body::attach(&connection, &mut request.body);
                     if writer.has_rest() {
                         writer.send_rest().await.ok()?;
                     }
@@ -148,6 +144,9 @@ impl Server {
                     return leave(connection, None);
                 }
                 Err(NoRequest::Refused(fault)) => (refusal(fault, client, service), Terms::LAST),
+                Err(NoRequest::NoMemory(it)) => {
+                    (service.reject_for_memory(*it, client), Terms::LAST)
+                }
                 Err(NoRequest::Ended) => break,
             };
             charges::response(&mut reply, || connection.borrow().holder());
@@ -167,6 +166,19 @@ impl Server {
         writer.send_rest().await.ok()?;
         let _ = timeout(CLOSE_TIMEOUT, connection::close(&connection)).await;
         None
+    }
+
+    #[inline]
+    fn poll_request<S: Socket>(
+        &self,
+        connection: &RefCell<Connection<S>>,
+        client: &Client,
+        grace: &mut Option<Pin<Box<Sleep>>>,
+        task: &mut Context<'_>,
+    ) -> Poll<Result<(Received, Terms), NoRequest>> {
+        let polled = connection.borrow_mut().poll_request(client, task);
+        let must_end = polled.is_pending() && self.is_stopping.get();
+        if must_end { poll_stop(connection, grace, task).map(Err) } else { polled }
     }
 }
 
@@ -204,7 +216,6 @@ fn refusal(fault: Fault, client: &Client, service: &impl Service) -> Reply {
         Fault::Malformed => bare(StatusCode::BAD_REQUEST),
         Fault::TooLarge => bare(StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE),
         Fault::TooSlow => bare(StatusCode::REQUEST_TIMEOUT),
-        Fault::NoMemory => charges::unavailable(),
         Fault::TargetTooLong => service.refuse_target(client),
     }
 }

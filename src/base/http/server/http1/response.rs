@@ -209,6 +209,7 @@ impl<'c, S: Socket> Writer<'c, S> {
                 return Ok(next);
             }
             let connection = &mut *self.connection.borrow_mut();
+            connection.unblock();
             if connection.is_reset() || (!may_close && connection.has_closed()) {
                 return Err(io::ErrorKind::ConnectionAborted.into());
             }

@@ -8,7 +8,6 @@ use tokio::time::Instant;
 use super::*;
 use crate::event_loop::outbox;
 use crate::server::ReadTimeouts;
-use crate::server::service::Received;
 use crate::{Body, BodyError, Name};
 
 const HEAD: u64 = 10;
@@ -17,7 +16,7 @@ const IDLE: u64 = 300;
 
 fn server() -> Server {
     let [head, idle, between] = [HEAD, BODY, IDLE].map(Duration::from_secs);
-    let read = ReadTimeouts { head, idle, whole: None };
+    let read = ReadTimeouts { head, idle, lag: Some(2 * idle) };
     Server::new(Timeouts { read, idle: between }, Clock::fixed(0))
 }
 

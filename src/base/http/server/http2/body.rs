@@ -6,47 +6,35 @@ use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
 use futures_util::Stream;
-use h2::{Reason, RecvStream};
 
-use crate::http2::{Arrived, Inbox};
-use crate::memory::{Holder, Pace};
+use crate::http2::{Inbox, Metered, body_error};
+use crate::memory::Pace;
+use crate::server::charges;
 use crate::server::timeouts::{Part, ReadTimeouts, WaitTimer};
 use crate::{Body, BodyError, grpc};
 
-/// A request's body. If the client is too slow, it ends with [`BodyError::Stalled`]. Trailers are
-/// dropped, as in HTTP/1.1.
+/// A request's body. If the client is too slow, it ends with [`BodyError::Stalled`].
 struct Arriving {
-    source: Source,
+    inbox: Inbox,
+    call: Option<Rc<grpc::Call>>,
+    /// The charge for the pieces that the reader has.
+    handed_out: Rc<Metered>,
     wait_timer: WaitTimer,
-    holder: Holder,
     pace: Pace,
-    /// Its declared length in bytes, and at least one.
-    size: usize,
-}
-
-enum Source {
-    Request(RecvStream),
-    Call(Inbox, Rc<grpc::Call>),
+    length: Option<u64>,
+    received: u64,
 }
 
 /// The body of a request with this declared length.
 pub(super) fn of(
-    stream: RecvStream,
+    inbox: Inbox,
     length: Option<u64>,
-    call: Option<&Rc<grpc::Call>>,
+    call: Option<Rc<grpc::Call>>,
     timeouts: ReadTimeouts,
-    holder: Holder,
+    handed_out: Rc<Metered>,
 ) -> Body {
-    let source = match call {
-        _ if length == Some(0) || stream.is_end_stream() => return Body::Empty,
-        None => Source::Request(stream),
-        Some(call) => match Inbox::open(stream, holder) {
-            Arrived::Whole(bytes, _) => return Body::Whole(bytes),
-            Arrived::Partly(inbox) => Source::Call(inbox, Rc::clone(call)),
-        },
-    };
-    let (wait_timer, size) = (WaitTimer::new(timeouts), length.unwrap_or(1) as usize);
-    let arriving = Arriving { source, wait_timer, holder, pace: Pace::default(), size };
+    let (wait_timer, pace) = (WaitTimer::new(timeouts), Pace::default());
+    let arriving = Arriving { inbox, call, handed_out, wait_timer, pace, length, received: 0 };
     Body::Stream { length, bytes: Box::pin(arriving) }
 }
 
@@ -55,43 +43,33 @@ impl Stream for Arriving {
 
     fn poll_next(self: Pin<&mut Self>, task: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         let this = self.get_mut();
-        let Poll::Ready(next) = this.source.poll_piece(task) else {
-            if !this.pace.must_give_way(this.holder, this.size, task) {
-                if matches!(&this.source, Source::Call(_, call) if call.is_exempt()) {
-                    return Poll::Pending;
-                }
-                ready!(this.wait_timer.poll_timeout(Part::Body, task));
-            }
+        let polled = this.inbox.poll_piece(task).map_err(|error| body_error(&error));
+        if !this.handed_out.set(charges::handed_out(this.handed_out.bytes(), &polled)) {
+            return Poll::Ready(Some(Err(BodyError::NoMemory)));
+        }
+        let Poll::Ready(next) = polled else {
+            ready!(this.poll_timeout(task));
             return Poll::Ready(Some(Err(BodyError::Stalled)));
         };
         this.wait_timer.received();
         if let Some(Ok(piece)) = &next {
+            this.wait_timer.advance(piece.len());
             this.pace.advance(piece.len());
+            this.received += piece.len() as u64;
         }
-        Poll::Ready(next).map_err(|error| BodyError::Broken(error.to_string()))
+        Poll::Ready(next)
     }
 }
 
-impl Source {
-    fn poll_piece(&mut self, task: &mut Context<'_>) -> Poll<Option<Result<Bytes, h2::Error>>> {
-        let stream = match self {
-            Self::Request(stream) => stream,
-            Self::Call(inbox, call) => {
-                return inbox.poll_piece(task).map_err(|error| {
-                    if error.reason() == Some(Reason::ENHANCE_YOUR_CALM) {
-                        call.abandon(
-                            grpc::Code::RESOURCE_EXHAUSTED,
-                            "The gateway is short of memory",
-                        );
-                    }
-                    error
-                });
-            }
-        };
-        let next = ready!(stream.poll_data(task)?);
-        if let Some(piece) = &next {
-            stream.flow_control().release_capacity(piece.len())?;
+impl Arriving {
+    /// Waits while the client sends nothing. Ready if the body is given up.
+    fn poll_timeout(&mut self, task: &mut Context<'_>) -> Poll<()> {
+        let is_exempt = self.call.as_ref().is_some_and(|call| call.is_exempt());
+        // A gRPC stream holds no large body, so it need not give way to one.
+        let size = if is_exempt { 0 } else { self.length.unwrap_or(self.received).max(1) };
+        if self.pace.must_give_way(self.inbox.holder(), size as usize, task) {
+            return Poll::Ready(());
         }
-        Poll::Ready(next.map(Ok))
+        if is_exempt { Poll::Pending } else { self.wait_timer.poll_timeout(Part::Body, task) }
     }
 }

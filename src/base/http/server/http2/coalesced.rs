@@ -4,19 +4,14 @@
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
-use std::rc::Rc;
 use std::task::{Context, Poll, ready};
 
-use bytes::Bytes;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-use super::header_blocks::HeaderBlocks;
-use super::meter::{Meter, Metered};
 use crate::event_loop::{Batched, Transport};
+use crate::http2::{Intake, Metered};
 use crate::server::charges::{self, no_memory};
 
-/// The memory of an unfinished header block, in bytes.
-const OPEN_BLOCK: usize = 256 << 10;
 /// The memory of the frames that wait for a client that does not read, in bytes.
 const BLOCKED: usize = 2 * charges::ENCRYPTED;
 
@@ -24,36 +19,27 @@ const BLOCKED: usize = 2 * charges::ENCRYPTED;
 /// buffer, and fails if there is no room for that.
 pub(super) struct Coalesced<S> {
     stream: Batched<S>,
-    /// The bytes that were read to recognize the protocol.
-    unread: Bytes,
-    meter: Rc<Meter>,
-    blocks: HeaderBlocks,
-    open_block: Option<Metered>,
-    blocked: Option<Metered>,
+    intake: Intake,
+    charge: Metered,
+    is_blocked: bool,
 }
 
 impl<S: Transport> Coalesced<S> {
-    pub(super) fn new(stream: S, unread: Bytes, meter: Rc<Meter>) -> Self {
-        let (stream, blocks) = (Batched::new(stream), HeaderBlocks::new());
-        Self { stream, unread, meter, blocks, open_block: None, blocked: None }
+    pub(super) fn new(stream: S, intake: Intake, charge: Metered) -> Self {
+        Self { stream: Batched::new(stream), intake, charge, is_blocked: false }
     }
 
     fn charged<T>(&mut self, written: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
-        charge_while(written.is_pending(), &mut self.blocked, &self.meter, BLOCKED)?;
+        if std::mem::replace(&mut self.is_blocked, written.is_pending()) != self.is_blocked {
+            self.charge()?;
+        }
         written
     }
-}
 
-fn charge_while(
-    is_needed: bool,
-    charge: &mut Option<Metered>,
-    meter: &Rc<Meter>,
-    bytes: usize,
-) -> io::Result<()> {
-    if is_needed != charge.is_some() {
-        *charge = is_needed.then(|| meter.take(bytes).ok_or_else(no_memory)).transpose()?;
+    fn charge(&self) -> io::Result<()> {
+        let held = self.intake.decoder.bytes() + if self.is_blocked { BLOCKED } else { 0 };
+        if self.charge.set(held) { Ok(()) } else { Err(no_memory()) }
     }
-    Ok(())
 }
 
 impl<S: AsyncRead + Transport> AsyncRead for Coalesced<S> {
@@ -62,14 +48,9 @@ impl<S: AsyncRead + Transport> AsyncRead for Coalesced<S> {
         task: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let (this, before) = (self.get_mut(), buffer.filled().len());
-        if this.unread.is_empty() {
-            ready!(Pin::new(&mut this.stream).poll_read(task, buffer))?;
-        } else {
-            buffer.put_slice(&this.unread.split_to(this.unread.len().min(buffer.remaining())));
-        }
-        let is_open = this.blocks.read(&buffer.filled()[before..]);
-        Poll::Ready(charge_while(is_open, &mut this.open_block, &this.meter, OPEN_BLOCK))
+        let this = self.get_mut();
+        ready!(this.intake.poll_read(&mut this.stream, task, buffer))?;
+        Poll::Ready(this.charge())
     }
 }
 
@@ -116,13 +97,15 @@ mod tests {
 
     use super::*;
     use crate::event_loop::outbox;
+    use crate::http2::Meter;
 
     #[tokio::test]
     async fn flushed_bytes_wait_for_the_end_of_the_turn_and_then_all_arrive() {
         let testing = async {
             outbox::start_sender();
             let (near, mut far) = duplex(1000);
-            let mut stream = Coalesced::new(near, Bytes::new(), Meter::new(Default::default()));
+            let charge = Meter::new(Default::default(), 0).take(0).unwrap();
+            let mut stream = Coalesced::new(near, Intake::default(), charge);
             let sent = Vec::from_iter(0..=u8::MAX).repeat(400);
             stream.write_all(b"first").await.unwrap();
             stream.flush().await.unwrap();

@@ -4,31 +4,37 @@ use std::cell::{Cell, RefCell};
 use std::future::poll_fn;
 use std::pin::pin;
 use std::rc::{Rc, Weak};
-use std::task::Poll;
+use std::task::{Context, Poll, ready};
 use std::time::UNIX_EPOCH;
 
+use futures_util::StreamExt;
 use futures_util::future::{Either, select};
+use futures_util::stream::FuturesUnordered;
 use h2::RecvStream;
 use h2::server::SendResponse;
 use http_for_h2::{self as http2, HeaderValue};
 
-use super::meter::{Meter, Metered};
-use super::response::{self, Piece};
 use super::running::Running;
-use super::{body, request};
+use super::{body, request, response};
+use crate::http2::{Arrived, Copying, Inbox, Meter, Metered, Piece, Trailers};
+use crate::memory::{self, MAX_INCLUDED};
 use crate::server::charges;
 use crate::server::service::{Answer, Client, Received, Service, bad_request};
-use crate::server::timeouts::ReadTimeouts;
-use crate::{FieldValue, Known, Presence, Reply, grpc};
+use crate::server::timeouts::Timeouts;
+use crate::{Body, FieldValue, Known, Presence, Reply, grpc};
 use turnpike_observe::clock::Clock;
+
+/// The bytes that the connection's own charge includes: a short request with its response.
+const ALLOWANCE: usize = 24 << 10;
 
 /// The state that the requests of a connection share.
 pub(super) struct Exchange<A> {
     service: A,
     pub(super) running: Rc<Running>,
     pub(super) meter: Rc<Meter>,
+    inboxes: RefCell<FuturesUnordered<Copying>>,
     client: Client,
-    timeouts: ReadTimeouts,
+    timeouts: Timeouts,
     clock: Clock,
     /// A second since 1970, and the value of `Date` in it.
     date: RefCell<Option<(u64, HeaderValue)>>,
@@ -36,21 +42,28 @@ pub(super) struct Exchange<A> {
 
 /// A stream that a client has opened.
 pub(super) struct Opened {
-    /// The request, or the server's own response to it.
-    request: Result<Received, fn() -> Reply>,
+    /// The request, or its rejection.
+    request: Result<Received, Reply>,
     is_head: bool,
     call: Option<Rc<grpc::Call>>,
     meter: Rc<Meter>,
-    _charge: Option<Metered>,
+    _charges: Option<RequestCharges>,
+}
+
+/// The charges that last until a request's response is sent.
+struct RequestCharges {
+    _head: Metered,
+    _handed_out: Option<Rc<Metered>>,
 }
 
 impl<A: Service> Exchange<A> {
-    pub(super) fn new(service: A, client: Client, timeouts: ReadTimeouts, clock: Clock) -> Self {
-        let meter = Meter::new(client.holder());
+    pub(super) fn new(service: A, client: Client, timeouts: Timeouts, clock: Clock) -> Self {
+        let meter = Meter::new(client.holder(), ALLOWANCE);
         Self {
             service,
             running: Rc::default(),
             meter,
+            inboxes: RefCell::default(),
             client,
             timeouts,
             clock,
@@ -58,29 +71,74 @@ impl<A: Service> Exchange<A> {
         }
     }
 
-    /// Converts a request, and charges it with as much of its body as may be in transit.
+    /// Converts a request, and charges it.
     pub(super) fn open(&self, request: http2::Request<RecvStream>) -> Opened {
         let (head, body) = request.into_parts();
         let is_head = head.method == http2::Method::HEAD;
         let mut meter = Rc::clone(&self.meter);
         let Some(mut request) = request::read(&head) else {
-            return Opened { request: Err(bad_request), is_head, call: None, meter, _charge: None };
+            return Opened {
+                request: Err(bad_request()),
+                is_head,
+                call: None,
+                meter,
+                _charges: None,
+            };
         };
         // The requests of a trusted proxy count for the callers that it names.
         if let Some(holder) =
             self.client.named_holder(&request.headers).filter(|it| *it != meter.holder)
         {
-            meter = Meter::new(holder);
+            meter = Meter::new(holder, 0);
         }
-        let length = request.headers.last(Known::ContentLength).and_then(FieldValue::number);
         let is_call =
             head.method == http2::Method::POST && grpc::has_content_type(&request.headers);
         let call = is_call.then(Rc::default);
-        request.body = body::of(body, length, call.as_ref(), self.timeouts, meter.holder);
-        let in_transit = charges::in_transit(request.body.length());
-        let charge = meter.take(request::memory_of(&head) + in_transit);
-        let request = charge.is_some().then_some(request).ok_or(charges::unavailable as _);
-        Opened { request, is_head, call, meter, _charge: charge }
+        let charges = meter.take(request::memory_of(&head));
+        let charges = charges.and_then(|it| self.receive(&mut request, body, &call, &meter, it));
+        let request = match charges {
+            Some(_) => Ok(request),
+            None => Err(self.service.reject_for_memory(request, &self.client)),
+        };
+        Opened { request, is_head, call, meter, _charges: charges }
+    }
+
+    /// Gives a request its body. Returns `None` if there is no room for the body.
+    fn receive(
+        &self,
+        request: &mut Received,
+        stream: RecvStream,
+        call: &Option<Rc<grpc::Call>>,
+        meter: &Rc<Meter>,
+        head: Metered,
+    ) -> Option<RequestCharges> {
+        let length = request.headers.last(Known::ContentLength).and_then(FieldValue::number);
+        let has_body = length != Some(0) && !stream.is_end_stream();
+        let mut handed_out = None;
+        // HTTP/1.1 drops trailers too.
+        request.body = match has_body.then(|| Inbox::open(stream, meter.holder, Trailers::Dropped))
+        {
+            None => Body::Empty,
+            Some(Arrived::Whole(bytes, _)) if bytes.len() <= MAX_INCLUDED => {
+                head.set(head.bytes() + bytes.len()).then_some(Body::Whole(bytes))?
+            }
+            Some(Arrived::Whole(bytes, _)) => Body::Whole(memory::keep(meter.holder, bytes)?),
+            Some(Arrived::Partly(inbox, copying)) => {
+                let charge = Rc::clone(handed_out.insert(Rc::new(meter.take(0)?)));
+                self.inboxes.borrow().push(copying);
+                body::of(inbox, length, call.clone(), self.timeouts.read, charge)
+            }
+        };
+        Some(RequestCharges { _head: head, _handed_out: handed_out })
+    }
+
+    /// Copies the frames that have arrived into their inboxes. Ready if no body is arriving.
+    pub(super) fn poll_inboxes(&self, task: &mut Context<'_>) -> Poll<()> {
+        let mut inboxes = self.inboxes.borrow_mut();
+        while !inboxes.is_empty() {
+            ready!(inboxes.poll_next_unpin(task));
+        }
+        Poll::Ready(())
     }
 
     /// Answers a request, unless the client takes it back before its turn.
@@ -98,7 +156,7 @@ impl<A: Service> Exchange<A> {
                 ))
                 .await
             }
-            Err(reply) => reply(),
+            Err(reply) => reply,
         };
         charges::response(&mut reply, || opened.meter.holder);
         let call = opened.call.as_deref();
@@ -106,7 +164,9 @@ impl<A: Service> Exchange<A> {
             give_status(call, &mut reply);
         }
         let response = response::split(reply, opened.is_head, self.date());
-        if let Err(reason) = response::send(&mut respond, response, &opened.meter, call).await {
+        if let Err(reason) =
+            response::send(&mut respond, response, &opened.meter, call, self.timeouts.idle).await
+        {
             respond.send_reset(reason);
         }
     }

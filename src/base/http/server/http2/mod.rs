@@ -7,8 +7,6 @@
 mod body;
 mod coalesced;
 mod exchange;
-mod header_blocks;
-mod meter;
 mod request;
 mod response;
 mod running;
@@ -29,11 +27,10 @@ use tokio::io::AsyncRead;
 use super::service::{Client, Service};
 use super::timeouts::Timeouts;
 use crate::event_loop::Transport;
-use crate::http2::{MAX_HEADERS, MAX_UNSENT, STREAM_WINDOW};
+use crate::http2::{FrameCount, Intake, MAX_HEADERS, MAX_UNSENT, Piece, STREAM_WINDOW};
 use crate::memory::{Holder, Pace};
 use coalesced::Coalesced;
 use exchange::Exchange;
-use response::Piece;
 use running::Running;
 use turnpike_observe::clock::Clock;
 
@@ -69,7 +66,7 @@ where
     S: AsyncRead + Transport,
 {
     Box::pin(async move {
-        let exchange = Rc::new(Exchange::new(service, client, timeouts.read, clock));
+        let exchange = Rc::new(Exchange::new(service, client, timeouts, clock));
         let running = &exchange.running;
         let mut ending = pin!(async {
             tokio::select! {
@@ -78,7 +75,10 @@ where
                 () = gives_way(running, exchange.meter.holder) => {}
             }
         });
-        let stream = Coalesced::new(stream, unread.into(), Rc::clone(&exchange.meter));
+        let Some(charge) = exchange.meter.take(0) else { return };
+        let intake = Intake::of_server(unread.into());
+        let frames = intake.frames.clone();
+        let stream = Coalesced::new(stream, intake, charge);
         let opened = tokio::select! {
             biased;
             opened = Box::pin(builder().handshake(stream)) => opened,
@@ -86,23 +86,37 @@ where
         };
         let Ok(mut connection) = opened else { return };
         let has_ended = tokio::select! {
-            () = poll_fn(|task| poll_requests(&mut connection, &exchange, task)) => true,
+            () = poll_fn(|task| poll(&mut connection, &frames, &exchange, task)) => true,
             () = ending => false,
         };
         if !has_ended {
             connection.graceful_shutdown();
             tokio::select! {
-                () = poll_fn(|task| poll_requests(&mut connection, &exchange, task)) => {}
+                () = poll_fn(|task| poll(&mut connection, &frames, &exchange, task)) => {}
                 () = running.is_idle(FAREWELL) => {}
             }
         }
         drop(connection);
+        poll_fn(|task| exchange.poll_inboxes(task)).await;
         // A client's requests are finished without it, too, and counted and logged.
         running.is_idle(Duration::ZERO).await;
     })
 }
 
-/// Drives a connection, and starts a task for each request. Ready when the connection has ended.
+/// Drives a connection, and leaves none of its frames waiting in h2. Ready when it has ended.
+fn poll<S: AsyncRead + Transport>(
+    connection: &mut Connection<Coalesced<S>, Piece>,
+    frames: &FrameCount,
+    exchange: &Rc<Exchange<impl Service + 'static>>,
+    task: &mut Context<'_>,
+) -> Poll<()> {
+    frames.reset();
+    let polled = poll_requests(connection, exchange, task);
+    let _ = exchange.poll_inboxes(task);
+    polled
+}
+
+/// Reads frames, and starts a task for each request. Ready when the connection has ended.
 fn poll_requests<S: AsyncRead + Transport>(
     connection: &mut Connection<Coalesced<S>, Piece>,
     exchange: &Rc<Exchange<impl Service + 'static>>,

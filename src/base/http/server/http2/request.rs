@@ -4,19 +4,18 @@ use http::uri::Scheme;
 use http::{Method, Version};
 use http_for_h2::{self as http2, request::Parts};
 
+use crate::http2::trimmed;
+use crate::server::charges::HEAD_COPIES;
 use crate::server::service::{Received, read_target};
 use crate::{Body, FieldValue, Headers, Known, Name};
 
 /// The memory of a request without its fields and its body, in bytes.
-const REQUEST: usize = 8 << 10;
-/// The memory of a field without its text, in bytes.
-const FIELD: usize = 128;
+const REQUEST: usize = 10 << 10;
 
 /// The memory of a request without its body, in bytes.
 pub(super) fn memory_of(head: &Parts) -> usize {
-    let fields = head.headers.iter().map(|(name, value)| FIELD + name.as_str().len() + value.len());
     let target = head.uri.path_and_query().map_or(0, |it| it.as_str().len());
-    REQUEST + fields.sum::<usize>() + target
+    REQUEST + HEAD_COPIES * (crate::http2::memory_of(&head.headers) + target)
 }
 
 /// Returns the request without its body: the target is a path, and the host is a header field.
@@ -31,12 +30,14 @@ pub(super) fn read(head: &Parts) -> Option<Received> {
             Some(Known::Host) => {}
             Some(Known::ContentLength) if headers.has(Known::ContentLength) => return None,
             // Clients may send each cookie in a field of its own (RFC 9113, 8.2.3).
-            Some(Known::Cookie) => cookies.push(value.as_bytes()),
-            Some(_) | None => headers.append(name, FieldValue::new(value)?),
+            Some(Known::Cookie) => cookies.push(trimmed(value)?.as_bytes()),
+            Some(_) | None => headers.append(name, trimmed(value)?),
         }
     }
     headers.spell_as_received();
     if !cookies.is_empty() {
+        // An empty last field would leave a space at the end.
+        cookies.retain(|cookie| !cookie.is_empty());
         headers.append(Name::parsed(b"cookie"), FieldValue::new(&cookies.join(&b"; "[..]))?);
     }
     let method = Method::from_bytes(head.method.as_str().as_bytes()).ok()?;

@@ -6,49 +6,24 @@ use std::rc::Rc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use bytes::{Buf, Bytes};
+use bytes::Bytes;
 use h2::Reason;
 use h2::server::SendResponse;
 use http::StatusCode;
 use http_for_h2::{self as http2, HeaderValue, header};
 use tokio::time::Instant;
 
-use super::meter::{Meter, Metered};
 use crate::event_loop::{LazyTimer, end_of_turn};
-use crate::http2::{MAX_PIECE, Outlet, to_map};
+use crate::http2::{MAX_PIECE, Meter, Outlet, Piece, memory_of, to_map};
 use crate::memory::Pace;
 use crate::server::charges;
 use crate::{Body, BodyError, ByteStream, Known, Reply, grpc};
 
-/// Timeout for a client to take the next piece of a response.
-pub(super) const TIMEOUT: Duration = Duration::from_secs(30);
 /// Length of a response that needs no charge of its own, in bytes.
 const SHORT: usize = 128;
-/// The memory of a frame that waits in h2, without its data, in bytes.
-const FRAME: usize = 512;
 /// Length of a large body's end that is copied, in bytes. It exceeds what h2 may still have to send
 /// when the response's task ends, after which nothing would make a slow client give way.
 const TAIL: usize = 3 * MAX_PIECE;
-
-/// A piece of a response, which stays charged until h2 has sent it.
-pub(super) struct Piece {
-    bytes: Bytes,
-    _charge: Rc<Metered>,
-}
-
-impl Buf for Piece {
-    fn remaining(&self) -> usize {
-        self.bytes.len()
-    }
-
-    fn chunk(&self) -> &[u8] {
-        &self.bytes
-    }
-
-    fn advance(&mut self, count: usize) {
-        self.bytes.advance(count);
-    }
-}
 
 /// Converts a response. Its body has the same length as in HTTP/1.1.
 pub(super) fn split(reply: Reply, is_head: bool, date: HeaderValue) -> (http2::Response<()>, Body) {
@@ -75,6 +50,7 @@ pub(super) async fn send(
     (mut head, body): (http2::Response<()>, Body),
     meter: &Rc<Meter>,
     call: Option<&grpc::Call>,
+    timeout: Duration,
 ) -> Result<(), Reason> {
     let mut is_empty = body.length() == Some(0);
     let call = call.filter(|call| call.is_forwarded() || call.code().is_some());
@@ -88,7 +64,7 @@ pub(super) async fn send(
     }
     let outlet = Outlet::new(respond.send_response(head, is_empty).map_err(failed)?);
     let mut sender =
-        Sender { outlet, meter, call, pace: Pace::default(), timer: LazyTimer::default() };
+        Sender { outlet, meter, call, timeout, pace: Pace::default(), timer: LazyTimer::default() };
     match body {
         Body::Whole(bytes) if !is_empty => sender.finish(bytes).await,
         Body::Stream { length, bytes } if !is_empty => sender.stream(bytes, length).await,
@@ -102,9 +78,11 @@ fn failed(_: impl std::error::Error) -> Reason {
 
 /// Sends the body of a response.
 struct Sender<'a> {
-    outlet: Outlet<Piece>,
+    outlet: Outlet,
     meter: &'a Rc<Meter>,
     call: Option<&'a grpc::Call>,
+    /// Timeout for the client to take the next piece.
+    timeout: Duration,
     pace: Pace,
     timer: LazyTimer,
 }
@@ -152,9 +130,13 @@ impl Sender<'_> {
         let mut rest = charges::piece(bytes, self.meter.holder).map_err(failed)?;
         let size = rest.len();
         // A short one, such as a rejection, fits into the charge for its stream.
-        let charged =
-            size.min(charges::IN_TRANSIT).saturating_sub(SHORT) + if is_last { 0 } else { FRAME };
-        let charge = Rc::new(self.meter.take(charged).ok_or(Reason::INTERNAL_ERROR)?);
+        let trailers = self.call.and_then(|call| call.trailers.borrow().as_ref().map(memory_of));
+        let charge = if is_last && size <= SHORT {
+            None
+        } else {
+            let charge = self.meter.take(size.min(charges::IN_TRANSIT) + trailers.unwrap_or(0));
+            Some(Rc::new(charge.ok_or(Reason::INTERNAL_ERROR)?))
+        };
         loop {
             let mut bytes = rest.split_to(rest.len().min(MAX_PIECE));
             if size > charges::IN_TRANSIT && rest.len() < TAIL {
@@ -170,7 +152,7 @@ impl Sender<'_> {
             });
             room.await.ok_or(Reason::CANCEL)?;
             self.call.filter(|_| since.is_some()).inspect(|call| call.touch());
-            let piece = Piece { bytes, _charge: Rc::clone(&charge) };
+            let piece = Piece { bytes, _charge: charge.clone() };
             self.outlet.stream.send_data(piece, is_last && rest.is_empty()).map_err(failed)?;
             if rest.is_empty() {
                 return Ok(());
@@ -183,7 +165,7 @@ impl Sender<'_> {
         if !self.pace.must_give_way(self.meter.holder, size, task) {
             ready!(match self.call.filter(|call| call.is_exempt()) {
                 Some(call) => call.poll_expiry(&mut self.timer, task),
-                None => self.timer.poll_until(since + TIMEOUT, task),
+                None => self.timer.poll_until(since + self.timeout, task),
             });
         }
         tracing::debug!("aborting a response because the client is not reading it");

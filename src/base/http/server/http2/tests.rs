@@ -27,7 +27,7 @@ const BODY: Duration = Duration::from_secs(15);
 const IDLE: Duration = Duration::from_secs(300);
 
 fn serve(stream: DuplexStream, service: Application) -> LocalBoxFuture<'static, ()> {
-    let read = ReadTimeouts { head: HEAD, idle: BODY, whole: None };
+    let read = ReadTimeouts { head: HEAD, idle: BODY, lag: Some(2 * BODY) };
     super::serve(
         (stream, Vec::new()),
         Client::default(),
@@ -274,7 +274,7 @@ async fn a_response_that_its_client_does_not_take_is_given_up() {
                 }
             };
             assert_eq!(received, expected);
-            let expected = if silence == 0 { response::TIMEOUT.as_secs() } else { silence };
+            let expected = if silence == 0 { IDLE.as_secs() } else { silence };
             assert_eq!(start.elapsed().as_secs(), expected);
         }
     });

@@ -15,7 +15,7 @@ use tokio::sync::Notify;
 use tokio::task::{coop, spawn_local, yield_now};
 use tokio::time::sleep;
 
-use super::charges::unavailable;
+use super::service::unavailable;
 use crate::Reply;
 pub use controller::Admission;
 use controller::{Controller, RETRY_AFTER};

@@ -53,6 +53,7 @@ pub(super) async fn call(
         }
     }
     exchange.consume_body();
+    exchange.holder = routed.request.holder();
     exchange.is_copy = outcome.is_copy;
     exchange.caller = outcome.caller.take();
     exchange.attempts = outcome.is_traced().then(RefCell::default);

@@ -4,6 +4,7 @@ use std::future::Future;
 use std::pin::Pin;
 use std::rc::Rc;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::join_all;
@@ -20,6 +21,8 @@ use turnpike_http::websocket::{self, Message};
 const MAX_IN_FLIGHT: usize = 16;
 /// The memory that processing a message takes without the message, in bytes.
 const STATE: usize = 8 << 10;
+/// Time for which one short message is not charged, because a charge takes a lock.
+const UNCHARGED: Duration = Duration::from_millis(500);
 
 /// Processes messages concurrently (docs/internals/aws/websocket.md#frames). Replies are sent in
 /// the order in which they become available.
@@ -27,8 +30,8 @@ pub(super) struct InFlightMessages {
     execute: Rc<Execute>,
     connection: Rc<Connection>,
     registration: Registration,
-    /// The messages with their lengths.
-    in_flight: Vec<(InFlight, usize)>,
+    /// The messages with their lengths and the times of their arrival.
+    in_flight: Vec<(InFlight, usize, Instant)>,
 }
 
 type InFlight = Pin<Box<dyn Future<Output = Answered>>>;
@@ -46,10 +49,12 @@ impl InFlightMessages {
         &self.registration
     }
 
-    /// The bytes that the messages take. One short message is free, because a charge takes a lock.
+    /// The bytes that the messages take.
     #[inline]
     pub(super) fn memory(&self) -> usize {
-        self.in_flight.iter().map(|(_, length)| STATE + length).sum::<usize>().saturating_sub(STATE)
+        let Some((.., oldest)) = self.in_flight.first() else { return 0 };
+        let all: usize = self.in_flight.iter().map(|(_, length, _)| STATE + length).sum();
+        if oldest.elapsed() < UNCHARGED { all - STATE } else { all }
     }
 
     /// Polls the messages in flight, and passes the frames of each reply to `reply`.
@@ -74,7 +79,7 @@ impl InFlightMessages {
 
     /// Waits for the messages in flight, whose replies nobody receives any more.
     pub(super) async fn drain(self) -> Registration {
-        join_all(self.in_flight.into_iter().map(|(message, _)| message)).await;
+        join_all(self.in_flight.into_iter().map(|(message, ..)| message)).await;
         self.registration
     }
 
@@ -114,7 +119,7 @@ impl MessageHandler for InFlightMessages {
         match future.as_mut().poll(context) {
             Poll::Ready(answered) => self.finish(answered),
             Poll::Pending => {
-                self.in_flight.push((future, length));
+                self.in_flight.push((future, length, now));
                 None
             }
         }

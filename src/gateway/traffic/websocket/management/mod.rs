@@ -116,6 +116,7 @@ impl Management {
         let claim = authentication::read_signature(&head, callers, self.trust_loopback)?;
         let body = request.take_body().whole(MAX_MESSAGE).await.map_err(|error| match error {
             BodyError::TooLong { .. } => Refusal::too_large(),
+            BodyError::NoMemory => Refusal::no_memory(),
             BodyError::Stalled | BodyError::Broken(_) => {
                 Refusal::bad_request("The request's body can't be read.")
             }

@@ -89,6 +89,15 @@ impl Refusal {
         Self::limit("Too Many Requests")
     }
 
+    /// The node has no room for the message.
+    pub(super) fn no_memory() -> Self {
+        Self::new(
+            StatusCode::SERVICE_UNAVAILABLE,
+            "ServiceUnavailableException",
+            "Service Unavailable",
+        )
+    }
+
     fn limit(message: &str) -> Self {
         Self::new(StatusCode::TOO_MANY_REQUESTS, "LimitExceededException", message)
     }
