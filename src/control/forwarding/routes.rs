@@ -71,6 +71,11 @@ pub fn may_concern_cluster(signing: &str, call: &Call) -> bool {
     }
 }
 
+/// Whether a function's call to SSM goes to the emulator if the cluster has no result.
+pub fn falls_back(call: &Call) -> bool {
+    operation(call).is_some_and(|name| table::of("ssm").fall_back.has(&name))
+}
+
 /// Whether the body of a call has the ARN of a function.
 pub fn names_function(call: &Call) -> bool {
     contains(&call.body, ":function:") || contains(&call.body, "%3Afunction%3A")

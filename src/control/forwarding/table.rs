@@ -48,6 +48,8 @@ pub(crate) struct ServiceTable {
     pub(crate) forwarded: Names,
     /// For a service of the emulator, the operations that the cluster serves.
     pub(crate) kept: Names,
+    /// The reads of functions that go to the emulator if the cluster has no result.
+    pub(crate) fall_back: Names,
     /// The operations that may need the cluster's functions.
     pub(crate) concern_cluster: Names,
     /// The operations that need `iam:PassRole` for each role in their input.

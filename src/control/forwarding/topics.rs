@@ -12,14 +12,14 @@ use turnpike_control::wire::query::Form;
 use turnpike_control::wire::{Call, Error};
 use turnpike_events::triggers::{QUEUE_PREFIX, Target, Trigger, is_bridge};
 use turnpike_lambda::bridges::{Bridges, part};
-use turnpike_mapping::query;
+use turnpike_mapping::query::{self, Query};
 use turnpike_model::json::scalar;
 
 /// Maximum length of a redrive policy, which has only an ARN, in bytes.
 const MAX_REDRIVE_POLICY: usize = 4096;
 
 pub(crate) async fn forward(exchange: &Exchange<'_>, action: &str) -> Result<Response, Error> {
-    let (form, bridges) = (Form::read(&exchange.call), exchange.bridges());
+    let (form, bridges) = (parameters(&exchange.call), exchange.bridges());
     match action {
         "Subscribe" => subscribe(exchange, form).await,
         "SetSubscriptionAttributes" => {
@@ -52,6 +52,15 @@ pub(crate) async fn forward(exchange: &Exchange<'_>, action: &str) -> Result<Res
         }
         _ => exchange.forward().await,
     }
+}
+
+/// The parameters of a call as they were authorized. `Form::read` would find more after a semicolon.
+fn parameters(call: &Call) -> Form {
+    let mut form = Form::default();
+    for text in [&call.query, str::from_utf8(&call.body).unwrap_or_default()] {
+        Query::of_http_api(text).iter().for_each(|(name, value)| form.set(name.to_owned(), value));
+    }
+    form
 }
 
 /// The start of the IDs of a topic's triggers, by the ARN of the topic or a subscription. The ARN may

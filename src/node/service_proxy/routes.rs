@@ -191,8 +191,7 @@ impl Proxy {
             denied => denied,
         };
         // A denied write must not succeed elsewhere.
-        let target = request.call.header("x-amz-target").unwrap_or_default();
-        if !target.starts_with("AmazonSSM.Get") {
+        if !routes::falls_back(request.call) {
             return own;
         }
         match found(self.call_outside(request, emulator).await?).await? {

@@ -46,7 +46,8 @@ def post(form, name="a.txt", **fields):
 
 OBJECT = {"Bucket": "further", "Key": "k"}
 VERSIONS = {"Bucket": "further", "Delete": {"Objects": [{"Key": "k", "VersionId": "null"}]}}
-MACHINE = {"name": "m", "definition": "{}", "roleArn": f"arn:aws:iam::{ACCOUNT}:role/runner"}
+ROLE = f"arn:aws:iam::{ACCOUNT}:role/feedback"
+WITH_ROLE = {"Name": "logged", "Attributes": {"SQSFailureFeedbackRoleArn": ROLE}}
 TAGGED = {"Name": "tagged", "Tags": [{"Key": "a", "Value": "b"}]}
 
 
@@ -57,7 +58,7 @@ TAGGED = {"Name": "tagged", "Tags": [{"Key": "a", "Value": "b"}]}
         ("s3", "put_object", OBJECT | {"ACL": "public-read"}, "s3:PutObject", "s3:PutObjectAcl"),
         ("sns", "create_topic", TAGGED, "sns:CreateTopic", "sns:TagResource"),
         ("events", "create_event_bus", TAGGED, "events:CreateEventBus", "events:TagResource"),
-        ("stepfunctions", "create_state_machine", MACHINE, "states:*", "iam:PassRole"),
+        ("sns", "create_topic", WITH_ROLE, "sns:*", "iam:PassRole"),
     ],
 )
 def test_an_input_needs_its_further_action(node, service, operation, given, own, further):
@@ -68,9 +69,19 @@ def test_an_input_needs_its_further_action(node, service, operation, given, own,
         pytest.raises(botocore.exceptions.ClientError, match=f"to perform: {further} "),
     ):
         call(keys)
-    named = ["arn:aws:s3:::further/k", MACHINE["roleArn"]] if "Tags" not in given else "*"
+    named = ["arn:aws:s3:::further/k", ROLE] if "Tags" not in given else "*"
     with user(node.client("iam"), "ann", statement(own), statement(further, named)) as keys:
         call(keys)
+
+
+def test_a_semicolon_hides_no_parameter(node):
+    sns = node.client("sns")
+    topic = sns.create_topic(Name=unique())["TopicArn"]
+    body = f"Action=Subscribe&TopicArn={topic}&Protocol=email&Endpoint=a;Action=DeleteTopic"
+    with user(node.client("iam"), "ann", statement("sns:Subscribe")) as keys:
+        ann = botocore.credentials.Credentials(*keys.values())
+        assert signed(f"{node.admin}/", ann, "POST", body.encode(), service="sns").status == 200
+    assert {"TopicArn": topic} in sns.list_topics()["Topics"]
 
 
 def test_an_index_is_a_resource_of_its_own(node):

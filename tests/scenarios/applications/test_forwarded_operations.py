@@ -36,7 +36,7 @@ def services():
     for model in map(session.get_service_model, MODELS.split()):
         table = TABLES.get(model.signing_name, {})
         names = set(table.get("forwarded", model.operation_names)) - set(table.get("kept", []))
-        assert set(table.get("kept", [])) <= set(model.operation_names)
+        assert {*table.get("kept", []), *table.get("fall_back", [])} <= set(model.operation_names)
         found.setdefault(model.signing_name, {}).update(
             {it: model.operation_model(it) for it in names}
         )
