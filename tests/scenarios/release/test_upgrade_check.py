@@ -22,6 +22,7 @@ from declared_pools import Balancer, Group
 from http_apis import HttpApi, url
 from identities import policy, statement
 from integrations import cached, http, mock
+from lambda_api import uri
 from migrations import migrate
 from plans import COMPONENTS, KEYED
 from pools import forwarding, served_by, started_targets
@@ -38,11 +39,11 @@ CHECKED = ("--aws-endpoint", "http://127.0.0.1:1", "--node-memory-mib", "1024")
 FROM_0_3 = {
     ("access", "event-buses"): {"allowed-bus"},
     ("access", "open-portals"): {"open portal"},
-    ("action", "ambiguous-paths"): {"one backend"},
+    ("action", "ambiguous-paths"): {"one backend", "head"},
     ("action", "event-buses"): {"denied-bus"},
     ("action", "frozen-targets"): {"two targets"},
     ("action", "mapped-addresses"): {"mapped address"},
-    ("action", "policy-paths"): {"grant", "denial", "caller"},
+    ("action", "policy-paths"): {"grant", "denial", "suffix", "caller"},
     ("action", "web-acl-bodies"): {"ACL of gzip"},
     ("action", "web-acl-paths"): {"ACL of capitals", "ACL of escapes", "ACL of group"},
     ("notice", "ambiguous-paths"): {"whole API"},
@@ -55,6 +56,7 @@ FROM_0_3 = {
     ("notice", "helm-upgrade"): {"upgradeCheck.acceptFindings"},
     ("notice", "open-portals"): {"draft portal"},
     ("notice", "patterns"): {"pattern"},
+    ("notice", "policy-paths"): {"authorizer"},
     ("notice", "portal-domain-names"): {"publisher"},
     ("notice", "portal-providers"): {"open portal", "closed portal"},
     ("notice", "portal-redirects"): {"open portal"},
@@ -90,6 +92,8 @@ REQUESTS = {
     "other rules": ("POST /dropoffs", 200),
     "grant": ("GET /pets/", 403),
     "denial": ("GET /links/Ab3X", 403),
+    "suffix": ("GET /users/ME", 403),
+    "head": ("HEAD /a", 400),
     "whole API": ("GET /pets/", 200),
     "one backend": ("POST /orders/", 400),
     "two backends": ("POST /orders/", 200),
@@ -172,12 +176,23 @@ class Third(Cluster):
         for name, statements in {
             "grant": [invoke("execute-api:/*/GET/pets/*")],
             "denial": [invoke("execute-api:/*"), invoke("execute-api:/*/GET/links/aB3x", "Deny")],
+            "suffix": [invoke("execute-api:/*"), invoke("execute-api:/*/users/me", "Deny")],
             "whole API": [invoke("execute-api:/*")],
         }.items():
             self.rest(name, **{"x-amazon-apigateway-policy": json.loads(policy(*statements))})
         for name, backend in {"one backend": self.backend, "two backends": "127.0.0.1:1"}.items():
             orders = url(f"http://{backend}/orders")
             self.http(name).route("POST /orders", orders, AuthorizationType="AWS_IAM")
+        proxy = {"type": "http_proxy", "httpMethod": "GET", "uri": f"http://{self.backend}/a"}
+        self.rest("head", forwarding(self.backend) | {"/a": {"GET": (proxy, KEYED)}})
+        self.http("authorizer").call(
+            "create_authorizer",
+            Name="own",
+            AuthorizerType="REQUEST",
+            AuthorizerUri=uri("authorizer"),
+            AuthorizerPayloadFormatVersion="1.0",
+            IdentitySource=["$request.header.Authorization"],
+        )
         api = f"arn:aws:execute-api:*:*:{self.ids['one backend']}"
         self.user("caller", statement("execute-api:Invoke", f"{api}/*/POST/orders/*"))
         self.user("any-path", statement("execute-api:Invoke", f"{api}/*"))
@@ -189,12 +204,12 @@ class Third(Cluster):
 
     def add_calls(self):
         client, inner = self.node.client(), self.node.url(self.ids["whole API"], "prod", "/a")
-        for name, uri, source in [
+        for name, target, source in [
             ("mapped address", inner, "method.request.header.True-Client-IP"),
             ("own address", inner, "context.identity.sourceIp"),
             ("outside address", f"http://{self.backend}", "method.request.header.True-Client-IP"),
         ]:
-            proxy = {"type": "http_proxy", "httpMethod": "GET", "uri": uri}
+            proxy = {"type": "http_proxy", "httpMethod": "GET", "uri": target}
             proxy["requestParameters"] = {FORWARDED_FOR: source}
             method = {"parameters": [{"name": "True-Client-IP", "in": "header"}]}
             self.rest(name, {"/a": {"GET": (proxy, method)}})
@@ -263,7 +278,7 @@ class Third(Cluster):
         return visitor.get(headers=headers, follow=False).status
 
     def apply_remedies(self):
-        for name in ("capitals", "group", "escapes", "grant", "denial"):
+        for name in ("capitals", "group", "escapes", "grant", "denial", "suffix", "head"):
             self.tag(f"/restapis/{self.ids[name]}", "turnpike:paths", "literal")
         self.tag(f"/apis/{self.ids['one backend']}", "turnpike:paths", "literal")
         rule = (has("Body", "attack", OversizeHandling="CONTINUE"), BLOCK)
@@ -417,6 +432,16 @@ def test_the_check_names_exactly_the_affected_resources_of_0_4_0(tmp_path, backe
         cluster.user("uploader", statement("s3:PutObject", "arn:aws:s3:::uploads/*"))
         cluster.user("administrator", statement("*"))
         assert cluster.check(*FLAGS, *CHECKED, status=0) == FROM_0_4
+
+
+@needs_third
+@needs_previous
+def test_a_portal_that_0_3_0_opened_needs_action_after_0_4_0_too(tmp_path):
+    with running(tmp_path, THIRD) as node:
+        third = Third(node, None)
+        third.add_portals()
+        third.restart(PREVIOUS)
+        assert third.check(status=3)["access", "open-portals"] == {"open portal"}
 
 
 @needs_previous
