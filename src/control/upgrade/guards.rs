@@ -19,8 +19,8 @@ const ROUTES: Rule<'_> = Rule {
     message: "A request gets 400 if its backend could take it for a better protected route, such as \
               /orders/ or /Orders for /orders.",
     remedy: "If the API's backends read paths literally, set its tag turnpike:paths=literal before \
-             the upgrade. Otherwise, the rejection closes a hole: correct the callers' paths, and \
-             accept this finding.",
+             the upgrade, and skip 0.4.0, which ignores it. Otherwise, the rejection closes a hole: \
+             correct the callers' paths, and accept this finding.",
 };
 const BASE_PATHS: Rule<'_> = Rule {
     severity: Severity::Notice,

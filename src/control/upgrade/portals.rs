@@ -31,7 +31,8 @@ const REDIRECTS: Rule<'_> = Rule {
     severity: Severity::Action,
     message: "These portals redirect plain HTTP to HTTPS. If a proxy terminates TLS without sending \
               X-Forwarded-Proto, clients other than current browsers are redirected in a loop.",
-    remedy: "If a proxy terminates TLS, set the portal's tag turnpike:tls=proxy before the upgrade.",
+    remedy: "If a proxy terminates TLS, set the portal's tag turnpike:tls=proxy before the upgrade, \
+             and skip 0.4.0, which ignores it.",
 };
 const HARMLESS_REDIRECTS: Rule<'_> = Rule { severity: Severity::Notice, ..REDIRECTS };
 const PROVIDERS: Rule<'_> = Rule::notice(
