@@ -109,7 +109,8 @@ pub(super) async fn run(arguments: Arguments) -> anyhow::Result<()> {
         )),
         Some(StatusCode::FORBIDDEN) => Err(error.context(format!(
             "can't access the connections of stage {stage}; check that the stage is deployed and \
-             that {api} is a WebSocket API"
+             that {api} is a WebSocket API. The tunnels of other APIs have no IDs: `turnpike \
+             backends` counts them as requests in flight, and disabling their key ends them"
         ))),
         _ => Err(error),
     }

@@ -18,6 +18,7 @@ use turnpike_control::{PublicUrl, WAS_SAVED};
 use turnpike_http::client::{Proxy, builder, plain_builder};
 use turnpike_identity::sigv4::{self, Credentials};
 use turnpike_import::Client;
+use turnpike_model::connection::MANAGEMENT_HEADER;
 use turnpike_observe::clock::Clock;
 
 pub(super) use turnpike_mapping::query::encoded;
@@ -257,7 +258,10 @@ impl Remote {
     /// The head of a request, signed for a body with this hash.
     fn signed(&self, request: &Request, hash: &str) -> anyhow::Result<RequestBuilder> {
         let url = format!("{}{}", self.endpoint, request.target());
-        let builder = self.client.request(request.method.parse()?, url);
+        let mut builder = self.client.request(request.method.parse()?, url);
+        if self.service == "execute-api" {
+            builder = builder.header(MANAGEMENT_HEADER, "true");
+        }
         let scope = Scope::new(&self.authority, &self.region, self.service);
         Ok(self.session.sign(builder, &scope, request, hash, self.clock.seconds()))
     }

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::num::NonZeroU32;
+use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE as BASE64;
@@ -11,12 +13,22 @@ use serde::{Deserialize, Serialize};
 pub const RESUME_TAG: &str = "websocket-resume";
 /// The tag that lets WebSocket connections pass through a REST or HTTP stage: `on` or `off`.
 pub const PASSTHROUGH_TAG: &str = "websocket-passthrough";
+/// The tag of an API or a stage that limits the duration of its streams and connections.
+pub const STREAM_LIFETIME_TAG: &str = "turnpike:max-stream-seconds";
+/// Marks an `@connections` call, so that the route of a REST or HTTP API does not forward it.
+pub const MANAGEMENT_HEADER: &str = "x-turnpike-connections";
 /// The subprotocol with which a client asks for a resumable connection.
 pub const RESUME_PROTOCOL: &str = "json.reliable.webpubsub.azure.v1";
 
 /// Whether a stage's tags enable resumable connections.
 pub fn is_resumable(tags: &BTreeMap<String, String>) -> bool {
     tags.get(RESUME_TAG).is_some_and(|value| value == "on")
+}
+
+/// The limit in [`STREAM_LIFETIME_TAG`], if the tag has a valid value.
+pub fn stream_lifetime(tags: &BTreeMap<String, String>) -> Option<Duration> {
+    let seconds: NonZeroU32 = tags.get(STREAM_LIFETIME_TAG)?.parse().ok()?;
+    Some(Duration::from_secs(seconds.get().into()))
 }
 
 /// Length of an ID, in bytes: four for the node and seven random ones.

@@ -127,7 +127,8 @@ impl Call {
         }
     }
 
-    pub(crate) fn abandon(&self, code: Code, reason: &'static str) {
+    /// Ends the call for a reason that is not the backend's fault.
+    pub fn abandon(&self, code: Code, reason: &'static str) {
         if self.code().is_none() {
             self.abandoned.set(Some(reason));
             self.fail(code, reason);

@@ -4,7 +4,9 @@ use turnpike_catalog::{Catalog, Feature};
 use turnpike_control::system_tags;
 use turnpike_control::tag_limits::{MAX_KEY, MAX_TAGS, MAX_VALUE, RESERVED};
 use turnpike_control::wire::{Error, Input, Members};
-use turnpike_model::connection::{PASSTHROUGH_TAG, RESUME_TAG};
+use turnpike_model::connection::{
+    PASSTHROUGH_TAG, RESUME_TAG, STREAM_LIFETIME_TAG, stream_lifetime,
+};
 use turnpike_model::http::{
     CACHE_TAG, FEATURES_TAG, ResponseCache, RestFeature, TRANSFER_MODE_TAG,
 };
@@ -100,7 +102,25 @@ pub(crate) async fn check_upgraded(
             catalog.require(feature).await.map_err(Error::conflict)?;
         }
     }
-    Ok(())
+    check_stream_lifetime(catalog, tags, Some(stored)).await
+}
+
+/// Checks a new value of the tag that limits the streams of an API or a stage.
+async fn check_stream_lifetime(
+    catalog: &Catalog,
+    tags: &Strings,
+    stored: Option<&Strings>,
+) -> Result<(), Error> {
+    let stored = stored.and_then(|stored| stored.get(STREAM_LIFETIME_TAG));
+    match tags.get(STREAM_LIFETIME_TAG).filter(|value| Some(*value) != stored) {
+        None => Ok(()),
+        Some(value) if stream_lifetime(tags).is_none() => Err(Error::bad_request(format!(
+            "Invalid value '{value}' of tag '{STREAM_LIFETIME_TAG}': expected a whole number of \
+             seconds from 1 to {}. For no limit, remove the tag",
+            u32::MAX
+        ))),
+        Some(_) => catalog.require(Feature::STREAM_LIFETIMES).await.map_err(Error::conflict),
+    }
 }
 
 /// Rejects a behavior version that a member would ignore.
@@ -173,7 +193,7 @@ pub(crate) fn check_of_websocket_stage(tags: &Strings) -> Result<(), Error> {
     }
 }
 
-/// Checks new values of the stage's tags that enable WebSocket features.
+/// Checks new values of the stage's tags for sockets and streams.
 pub(crate) async fn check_socket_tags(
     catalog: &Catalog,
     is_websocket: bool,
@@ -196,7 +216,7 @@ pub(crate) async fn check_socket_tags(
             ))),
         }?;
     }
-    Ok(())
+    check_stream_lifetime(catalog, tags, stored).await
 }
 
 /// Something may have these tags.

@@ -36,6 +36,7 @@ mod backends;
 mod failures;
 mod grpc;
 mod headers;
+mod long_lived;
 mod memory;
 mod mirror;
 mod monitoring;
@@ -66,7 +67,7 @@ use backends::Backends;
 use cache::Found;
 use monitoring::access_log::Ending;
 use monitoring::trial;
-use state::{Admitted, Located, Outcome};
+use state::{Admitted, Located, Outcome, Watchlist};
 use transform::compression;
 use turnpike_http::grpc::has_content_type;
 use turnpike_http::{Body, Known, Presence, Reply};
@@ -85,7 +86,7 @@ pub use monitoring::monitor::Monitor;
 pub use monitoring::sampler::Sampler;
 pub use monitoring::tracer::Tracer;
 pub use state::{Connection, ConnectionRecord, Owner, PrivateNetwork};
-pub(crate) use state::{Grants, Handshake, ResumeRecord};
+pub(crate) use state::{Cutoff, Grants, Handshake, ResumeRecord, Watch};
 
 /// What a worker remembers of callers, so that it need not look them up for each request.
 pub struct Callers {
@@ -101,7 +102,9 @@ pub struct Execute {
     backends: Backends,
     owner: Local<Owner>,
     monitor: Rc<Monitor>,
-    callers: Callers,
+    keys: Rc<KeyCache>,
+    signers: CallerCache,
+    watchlist: Rc<Watchlist>,
 }
 
 impl Execute {
@@ -116,7 +119,9 @@ impl Execute {
         callers: Callers,
     ) -> Self {
         let (backends, monitor) = (Backends::new(reach, clock, limits), Rc::new(monitor));
-        Self { directory, backends, owner: Local::of(&owner), monitor, callers }
+        let (keys, signers) = (Rc::new(callers.keys), callers.signers);
+        let watchlist = Watchlist::new(Rc::clone(&keys));
+        Self { directory, backends, owner: Local::of(&owner), monitor, keys, signers, watchlist }
     }
 
     /// A task that closes this worker's idle connections to backends when they are no longer usable.
@@ -126,7 +131,7 @@ impl Execute {
 
     /// The callers who have signed requests to this worker.
     pub fn signers(&self) -> &CallerCache {
-        &self.callers.signers
+        &self.signers
     }
 
     /// Whether a request comes from an integration of this cluster that may not call private APIs.
@@ -169,9 +174,9 @@ impl Execute {
     }
 
     /// Finishes a request when its streamed response has ended.
-    fn finish_later(&self, mut reply: Reply, outcome: Outcome) -> Reply {
+    fn finish_later(&self, mut reply: Reply, mut outcome: Outcome) -> Reply {
         mark(&mut reply, &outcome);
-        recording::record_later(&self.monitor, outcome, &mut reply);
+        recording::record_later(&self.monitor, self.watch(&mut outcome), outcome, &mut reply);
         reply
     }
 
@@ -257,7 +262,7 @@ impl Execute {
             throttle::pass_stage(&routed.method, outcome).await?;
         }
         let admitted = access::admit(routed, self.signers(), &self.backends, outcome).await?;
-        let keys = &self.callers.keys;
+        let keys = &self.keys;
         let keyed = match admitted.0.stage.usage_identifier {
             None => api_key::identify(admitted, keys, outcome)?,
             Some(_) => Box::pin(token_holder::identify(admitted, keys, outcome)).await?,
@@ -265,11 +270,13 @@ impl Execute {
         let admitted = if outcome.is_copy {
             keyed.admitted
         } else {
-            let keyed = throttle::pass(keyed, outcome).await?;
-            quota::spend(keyed, keys, outcome).await?
+            quota::spend(throttle::pass(keyed, outcome).await?, keys, outcome).await?
         };
         let mut reply = {
-            let mut result = perform(admitted, &self.backends, outcome).await;
+            let mut result = match long_lived::is_possible(&admitted, outcome) {
+                false => perform(admitted, &self.backends, outcome).await,
+                true => self.perform_watched(admitted, outcome).await,
+            };
             if outcome.was_cached.is_some() {
                 cache::fall_back(&mut result, outcome);
             }

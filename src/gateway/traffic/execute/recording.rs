@@ -12,12 +12,13 @@ use http::StatusCode;
 use tokio::time::{Instant, Sleep, sleep_until};
 
 use super::failures::broken;
-use super::grpc;
 use super::monitoring::access_log::Ending;
 use super::monitoring::monitor::Monitor;
 use super::monitoring::{diagnosis, samples, trial};
-use super::state::Outcome;
-use turnpike_http::{Body, BodyError, ByteStream, Reply, observe_lengths};
+use super::state::{Cutoff, Outcome, Watch};
+use super::{grpc, long_lived};
+use crate::message::Refusal;
+use turnpike_http::{Body, BodyError, Reply, observe_lengths};
 
 /// A stream that still delivers data after this time counts for a rollout, because it may never end.
 const LONG_STREAM: Duration = Duration::from_secs(30);
@@ -36,7 +37,12 @@ pub(super) fn record(monitor: &Monitor, outcome: &mut Outcome, ending: &Ending<'
 }
 
 /// Records the outcome when the reply's body has ended, has failed or is dropped.
-pub(super) fn record_later(monitor: &Rc<Monitor>, mut outcome: Outcome, reply: &mut Reply) {
+pub(super) fn record_later(
+    monitor: &Rc<Monitor>,
+    watch: Watch,
+    mut outcome: Outcome,
+    reply: &mut Reply,
+) {
     let Body::Stream { length, bytes } = reply.body.take() else { return };
     outcome.responded();
     let is_measured =
@@ -45,13 +51,15 @@ pub(super) fn record_later(monitor: &Rc<Monitor>, mut outcome: Outcome, reply: &
     let (monitor, outcome) = (Rc::clone(monitor), Some(outcome));
     let status = reply.status;
     let bytes = observe_lengths(bytes, |bytes| {
-        Box::pin(Recorded { bytes, monitor, outcome, status, length, sent: 0, long })
+        watch.body().replace(Some(bytes));
+        Box::pin(Recorded { watch, monitor, outcome, status, length, sent: 0, long })
     });
     reply.body = Body::Stream { length, bytes };
 }
 
 struct Recorded {
-    bytes: ByteStream,
+    /// Holds the body.
+    watch: Watch,
     monitor: Rc<Monitor>,
     outcome: Option<Outcome>,
     status: StatusCode,
@@ -73,11 +81,24 @@ impl Recorded {
         }
     }
 
+    /// Ends the response early. Returns the error, unless gRPC's trailers report it.
+    #[cold]
+    fn cut_off(&mut self, cutoff: Cutoff) -> Option<BodyError> {
+        let outcome = self.outcome.as_ref()?;
+        let refusal = long_lived::reject(cutoff, outcome.context());
+        let has_status = outcome.context().forwarded_grpc().is_some();
+        trial::observe_unfinished(outcome);
+        self.length = None;
+        // A stream that has lasted for its whole lifetime has not failed.
+        self.end(Some(refusal).filter(|_| cutoff != Cutoff::Lifetime));
+        (!has_status).then(|| BodyError::Broken(cutoff.message().to_owned()))
+    }
+
     /// A response that has failed counts with the status that the failure has before a response
     /// begins.
-    fn end(&mut self, failure: Option<BodyError>) {
+    fn end(&mut self, refusal: Option<Refusal>) {
         let Some(mut outcome) = self.outcome.take() else { return };
-        let refusal = failure.map(broken).inspect(|refusal| outcome.refused(refusal));
+        let refusal = refusal.inspect(|refusal| outcome.refused(refusal));
         let (status, length) = match &refusal {
             Some(refusal) => (refusal.status, Some(self.sent)),
             None => (grpc::counted(self.status, &mut outcome), self.length.or(Some(self.sent))),
@@ -94,7 +115,13 @@ impl Stream for Recorded {
         if this.long.take_if(|long| long.as_mut().poll(task).is_ready()).is_some() {
             this.measure_if_long();
         }
-        let next = ready!(this.bytes.as_mut().poll_next(task));
+        if let Poll::Ready(cutoff) = this.watch.poll(task) {
+            return Poll::Ready(this.cut_off(cutoff).map(Err));
+        }
+        let next = match &mut *this.watch.body().borrow_mut() {
+            Some(bytes) => ready!(bytes.as_mut().poll_next(task)),
+            None => None,
+        };
         match &next {
             Some(Ok(piece)) => {
                 if this.sent == 0
@@ -111,7 +138,7 @@ impl Stream for Recorded {
             Some(Err(error)) => {
                 let has_status =
                     this.outcome.as_ref().is_some_and(|it| it.context().grpc_code().is_some());
-                this.end(Some(error.clone()));
+                this.end(Some(broken(error.clone())));
                 // A gRPC call reports its failure in the trailers.
                 if has_status {
                     return Poll::Ready(None);
@@ -125,6 +152,9 @@ impl Stream for Recorded {
 
 impl Drop for Recorded {
     fn drop(&mut self) {
+        if let Some(cutoff) = self.watch.cutoff() {
+            self.cut_off(cutoff);
+        }
         self.outcome.iter().for_each(trial::observe_unfinished);
         self.outcome
             .iter()

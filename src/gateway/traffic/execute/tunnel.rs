@@ -7,7 +7,7 @@ use http::StatusCode;
 use tokio::time::Instant;
 
 use super::monitoring::tunnel_log::TunnelLog;
-use super::state::{Handshake, Outcome};
+use super::state::{Handshake, Outcome, Watch};
 use super::{Execute, domain_name, endpoint};
 use crate::message::{Refusal, Request};
 use turnpike_http::client::http1::Switched;
@@ -20,6 +20,7 @@ pub(crate) struct Accepted {
     /// The fields for the client, without the ones of the handshake itself.
     pub(crate) headers: Headers,
     pub(crate) log: TunnelLog,
+    pub(crate) watch: Watch,
 }
 
 impl Execute {
@@ -67,8 +68,9 @@ impl Execute {
                 result => self.finish(result, &mut outcome),
             });
         };
+        let watch = self.watch(&mut outcome);
         let mut headers = self.finish(result, &mut outcome).headers;
         headers.remove(Known::WebSocketAccept);
-        Ok(Accepted { backend, headers, log })
+        Ok(Accepted { backend, headers, log, watch })
     }
 }

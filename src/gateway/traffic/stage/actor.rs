@@ -100,6 +100,7 @@ impl StageActor {
         };
         if let Some((stage, ..)) = &mut compiled {
             stage.api_tags = ApiTags::read(&self.catalog, &stage.api)?;
+            stage.stream_lifetime = stage.stream_lifetime.or(stage.api_tags.stream_lifetime);
         }
         Ok(compiled)
     }

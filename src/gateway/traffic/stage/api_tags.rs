@@ -1,6 +1,9 @@
 //! The settings in an API's tags that take effect without a deployment.
 
+use std::time::Duration;
+
 use turnpike_catalog::{Catalog, Error, keys};
+use turnpike_model::connection::stream_lifetime;
 use turnpike_model::id::ApiId;
 use turnpike_model::readings::PathReading;
 use turnpike_model::rest::Strings;
@@ -10,6 +13,8 @@ use turnpike_model::rest::Strings;
 pub(crate) struct ApiTags {
     /// How the API's backends read paths.
     pub(crate) paths: PathReading,
+    /// The maximum duration of a stream, unless the stage has its own.
+    pub(crate) stream_lifetime: Option<Duration>,
 }
 
 impl ApiTags {
@@ -23,6 +28,6 @@ impl ApiTags {
     }
 
     fn of(tags: &Strings) -> Self {
-        Self { paths: PathReading::of_tags(tags) }
+        Self { paths: PathReading::of_tags(tags), stream_lifetime: stream_lifetime(tags) }
     }
 }

@@ -64,7 +64,7 @@ fn key_of(api: &str, stage: &str) -> StageKey {
 }
 
 /// One stage: its actor writes, requests read. Empty until the stage is compiled.
-pub(super) type Slot = Arc<ArcSwapOption<CompiledStage>>;
+pub(crate) type Slot = Arc<ArcSwapOption<CompiledStage>>;
 
 impl Directory {
     /// An empty one; each API has its ID as its name below `domain`, if there is one.
@@ -80,6 +80,12 @@ impl Directory {
     /// Like [`find`](Self::find), for a request on this thread.
     pub(crate) fn find_locally(&self, api: &str, stage: &str) -> Option<Local<CompiledStage>> {
         self.stages.0[shard_of(api)].load().get(&key_of(api, stage))?.load().as_ref().map(Local::of)
+    }
+
+    /// The slot that follows a stage. After the stage's deletion, it stays empty.
+    pub(crate) fn slot(&self, api: &ApiId, stage: &StageName) -> Slot {
+        let shard = self.stages.0[shard_of(api.as_str())].load();
+        shard.get(&key_of(api.as_str(), stage.as_str())).cloned().unwrap_or_default()
     }
 
     /// All stages that are served now.

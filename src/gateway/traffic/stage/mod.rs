@@ -47,6 +47,7 @@ pub use compiled::{
 };
 pub(crate) use copy_budget::CopyBudget;
 pub use directory::Directory;
+pub(crate) use directory::Slot;
 pub use domain_names::{BasePaths, Destination, DomainNames};
 pub use measurement::{CompiledTrial, Measured, MirroredResponse, RouteRecorder};
 pub(crate) use measurement::{OpenRequest, Sampled};

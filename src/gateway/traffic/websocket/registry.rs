@@ -18,7 +18,6 @@ use tokio::time::timeout;
 use super::handle::{CloseConnection, ConnectionHandle};
 use super::replication_log::{Removal, ReplicationLog};
 use super::stage_connections::{Entry, StageConnections};
-use turnpike_http::Signal;
 use turnpike_model::connection::ConnectionId;
 use turnpike_model::id::{ApiId, StageName};
 
@@ -47,8 +46,6 @@ struct Inner {
     /// Tunnels and the sockets of resumable connections, which only a drain looks for.
     sockets: Mutex<HashMap<u64, Closer>>,
     last_socket: AtomicU64,
-    /// The signal that closes the tunnels of each stage that has had any.
-    deletions: Mutex<HashMap<(ApiId, StageName), Signal>>,
 }
 
 /// Closes a socket with the code 1001.
@@ -128,18 +125,6 @@ impl Registry {
         SocketRegistration { registry: self.clone(), connections, key }
     }
 
-    /// The signal that a stage was deleted.
-    pub(super) fn deletion(&self, api: &ApiId, stage: &StageName) -> Signal {
-        self.inner.deletions.lock().entry((api.clone(), stage.clone())).or_default().clone()
-    }
-
-    /// Closes the tunnels of the stages that were deleted.
-    pub(super) fn close_tunnels(&self, is_deleted: impl Fn(&ApiId, &StageName) -> bool) {
-        let mut all = self.inner.deletions.lock();
-        all.extract_if(|(api, stage), _| is_deleted(api, stage))
-            .for_each(|(_, signal)| signal.raise());
-    }
-
     /// The tunnels, and the sockets of resumable connections.
     pub(super) fn sockets(&self) -> Vec<Closer> {
         self.inner.sockets.lock().values().cloned().collect()
@@ -194,8 +179,6 @@ impl Registry {
 
     /// Removes the stages that do not exist and have no connections.
     pub fn remove_stages(&self, exists: impl Fn(&str, &str) -> bool) {
-        // A handshake may have outlasted its stage.
-        self.close_tunnels(|api, stage| !exists(api.as_str(), stage.as_str()));
         let is_gone = |one: &StageConnections| !exists(one.api.as_str(), one.stage.as_str());
         if !self.stages().iter().any(|one| is_gone(one)) {
             return;

@@ -13,6 +13,7 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use futures_util::FutureExt;
+use futures_util::future::{Fuse, LocalBoxFuture};
 use tokio::io::AsyncRead;
 use tokio::time::Instant;
 
@@ -27,6 +28,8 @@ use flow::Flow;
 
 /// Time that both ends get to finish once the node closes a tunnel, or once the client has failed.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
+/// The same for a client that has lost its access.
+const CUTOFF_TIMEOUT: Duration = Duration::from_secs(1);
 /// The idle limit of a tunnel that is closed in one direction.
 const HALF_CLOSED_IDLE: Duration = Duration::from_secs(30);
 
@@ -40,8 +43,8 @@ pub struct Terms {
     pub holder: Holder,
     /// Closes it because the node drains.
     pub drain: Signal,
-    /// Closes it because its route no longer exists.
-    pub deletion: Signal,
+    /// Closes it, for the returned reason, because the client has lost its access.
+    pub cutoff: Fuse<LocalBoxFuture<'static, &'static str>>,
 }
 
 /// A tunnel that has ended.
@@ -51,7 +54,7 @@ pub struct Summary {
     /// Bytes to the client, with their framing.
     pub sent: u64,
     /// `closed` after a close frame, `client` or `backend` if that end has left without one, or else
-    /// `idle`, `lifetime`, `drain`, `deletion`, `deregistration` or `memory`.
+    /// `idle`, `lifetime`, `drain`, `deregistration`, `memory` or the result of [`Terms::cutoff`].
     pub reason: &'static str,
 }
 
@@ -111,15 +114,14 @@ impl<B: AsyncRead + Transport> Tunnel<B> {
     pub(crate) async fn run(&mut self, removal: &Signal) -> Summary {
         let drain = self.terms.drain.clone();
         let mut drained = pin!(drain.raised().fuse());
-        let deletion = self.terms.deletion.clone();
-        let mut deleted = pin!(deletion.raised().fuse());
         let mut removed = pin!(removal.raised().fuse());
         poll_fn(|task| {
             if drained.as_mut().poll(task).is_ready() {
                 self.close("drain");
             }
-            if deleted.as_mut().poll(task).is_ready() {
-                self.close("deletion");
+            if let Poll::Ready(reason) = self.terms.cutoff.poll_unpin(task) {
+                self.close(reason);
+                self.deadline = self.deadline.min(Instant::now() + CUTOFF_TIMEOUT);
             }
             if removed.as_mut().poll(task).is_ready() {
                 self.close("deregistration");

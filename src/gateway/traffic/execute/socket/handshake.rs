@@ -149,8 +149,7 @@ impl Execute {
             let authorized = outcome.context().authorization();
             let caller = outcome.context().caller.clone();
             let key = outcome.context().key.clone();
-            let key =
-                key.or_else(|| api_key::shown_early(&head, &stage, &self.callers.keys, outcome));
+            let key = key.or_else(|| api_key::shown_early(&head, &stage, &self.keys, outcome));
             let connection = Connection::asked_for(id, &stage.api, &stage.name, &head);
             let connection = Rc::new(Connection { authorized, caller, key, ..connection });
             let grants = groups::take_grants(&stage, &connection, &mut headers);
@@ -170,9 +169,9 @@ impl Execute {
         let (method, path) = (Local::of(&route.method), Rc::from("/"));
         let routed = Box::new(Routed { request, stage: stage.clone(), method, path });
         let admitted = access::admit(routed, self.signers(), &self.backends, outcome).await?;
-        let keyed = api_key::identify(admitted, &self.callers.keys, outcome)?;
+        let keyed = api_key::identify(admitted, &self.keys, outcome)?;
         let keyed = throttle::pass_plan(keyed, outcome).await?;
-        let Admitted(routed) = quota::spend(keyed, &self.callers.keys, outcome).await?;
+        let Admitted(routed) = quota::spend(keyed, &self.keys, outcome).await?;
         if !route.has_target {
             outcome.decided("integration", |_| {
                 "$connect has no integration; the connection is accepted".to_owned()

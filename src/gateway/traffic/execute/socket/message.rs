@@ -104,8 +104,7 @@ impl Execute {
         answered
     }
 
-    /// Checks a client's own request to join or to send to a group. It has no route, so the
-    /// permissions and limits of `$default` apply, if that exists.
+    /// Checks a client's own request to join or to send to a group.
     pub(crate) async fn admit_to_group(&self, connection: &Rc<Connection>) -> Result<(), Refusal> {
         let document = Err(Unread::NotJson);
         let kind =
@@ -113,11 +112,16 @@ impl Execute {
         let (_, mut outcome) =
             self.begin(SocketEvent { connection: Rc::clone(connection), kind }, Instant::now());
         let (stage, side) = self.stage_of(&mut outcome)?;
-        let route = stage.deployed(side).routes.as_ref().and_then(|routes| routes.of_message(None));
-        let Some(route) = route else { return signature::refresh(self.signers(), &mut outcome) };
-        outcome.routed_event(route);
-        signature::check_message(self.signers(), &mut outcome)?;
-        let key = api_key::of_message(&route.method, &stage, &self.callers.keys, &outcome)?;
+        let routes = stage.deployed(side).routes.as_ref();
+        // No policy names a route that does not exist.
+        if let Some(route) = routes.and_then(|routes| routes.of_message(None)) {
+            outcome.routed_event(route);
+            signature::check_message(self.signers(), &mut outcome)?;
+        } else {
+            signature::refresh(self.signers(), &mut outcome)?;
+        }
+        let Some(route) = routes.and_then(Routes::of_groups) else { return Ok(()) };
+        let key = api_key::of_message(&route.method, &stage, &self.keys, &outcome)?;
         throttle::pass_stage(&route.method, &mut outcome).await?;
         if let Some(key) = &key {
             throttle::pass_key(key, &route.method, &outcome).await?;
@@ -136,7 +140,7 @@ impl Execute {
         let routes = stage.deployed(side).routes.as_ref();
         let route = select(routes, outcome)?;
         signature::check_message(self.signers(), outcome)?;
-        let key = api_key::of_message(&route.method, &stage, &self.callers.keys, outcome)?;
+        let key = api_key::of_message(&route.method, &stage, &self.keys, outcome)?;
         if let Some(key) = &key {
             throttle::pass_key(key, &route.method, outcome).await?;
         }

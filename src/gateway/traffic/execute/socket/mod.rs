@@ -12,6 +12,7 @@ mod handshake;
 mod message;
 mod record;
 mod resume;
+mod watch;
 
 use std::rc::Rc;
 

@@ -31,7 +31,7 @@ impl Execute {
 
     /// Rebuilds a connection. A key or a signer that is no longer valid is left out.
     pub(crate) fn restore(&self, record: &ResumeRecord) -> Connection {
-        let access = |value| self.callers.keys.access(value, &record.api, &record.stage).ok()?;
+        let access = |value| self.keys.access(value, &record.api, &record.stage).ok()?;
         let signer = record.signer.as_ref();
         let caller =
             signer.and_then(|(id, token)| self.signers().restore(id, token.as_deref()).ok());

@@ -17,6 +17,7 @@ pub(super) mod secrets;
 mod socket_event;
 mod steps;
 mod trace;
+mod watchlist;
 
 pub(super) use api_kind::ApiKind;
 pub(super) use compared::{Compared, Responded, Waiting};
@@ -33,3 +34,4 @@ pub(super) use steps::{
     Routed, ServiceCall,
 };
 pub(super) use trace::{Recording, Trace};
+pub(crate) use watchlist::{Cutoff, Watch, Watchlist};

@@ -17,6 +17,7 @@ use super::owner::Owner;
 use super::relay::Relay;
 use super::secrets;
 use super::trace::Trace;
+use super::watchlist::Watch;
 use crate::authorizer::{Authorized, Denied};
 use crate::execute::headers::spelled_trace_id;
 use crate::integration::lambda::FUNCTION_ERROR;
@@ -47,6 +48,8 @@ pub(crate) struct Outcome {
     /// Tells whether the caller has left, until an endpoint is called.
     pub(crate) caller: Option<Weak<dyn Presence>>,
     pub(crate) relay: Option<Box<Relay>>,
+    /// Set if the request was watched before its response began.
+    pub(crate) watch: Option<Watch>,
     /// Number of attempts that failed before the one that decided the request.
     pub(crate) retried: u8,
     /// Whether the integration was called, even if it is a mock.
@@ -106,6 +109,7 @@ impl Outcome {
             latency: None,
             caller: None,
             relay: None,
+            watch: None,
             retried: 0,
             is_integrated: false,
             has_matched_pattern: false,

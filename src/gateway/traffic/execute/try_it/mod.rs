@@ -16,7 +16,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::state::Outcome;
 use super::transform::compression;
-use super::{Execute, endpoint, mark, recording};
+use super::{Execute, endpoint};
 use crate::ids;
 use crate::message::{Head, Peer, Refusal, Request};
 use turnpike_http::server::Caller;
@@ -130,10 +130,8 @@ impl Execute {
             Err(refusal) => Err(refusal),
         };
         Ok(match result {
-            Ok(mut reply @ Reply { body: Body::Stream { .. }, .. }) => {
-                mark(&mut reply, &outcome);
-                recording::record_later(&self.monitor, outcome, &mut reply);
-                reply
+            Ok(reply @ Reply { body: Body::Stream { .. }, .. }) => {
+                self.finish_later(reply, outcome)
             }
             result => self.finish(result, &mut outcome),
         })

@@ -28,6 +28,7 @@ mod templates;
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::api_tags::ApiTags;
 use super::canary::Side;
@@ -40,7 +41,7 @@ use kept_deployments::{Inputs, Settings};
 use method::{Models, Shared};
 use turnpike_catalog::{Document, EncodedDocument, Error};
 use turnpike_http::client::{Identity, Kinds, Upstream};
-use turnpike_model::connection::{ConnectionId, PASSTHROUGH_TAG, is_resumable};
+use turnpike_model::connection::{ConnectionId, PASSTHROUGH_TAG, is_resumable, stream_lifetime};
 use turnpike_model::http::{self, RouteSettings};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
 use turnpike_model::rest::behavior::BehaviorVersion;
@@ -95,6 +96,8 @@ pub struct CompiledStage {
     pub(crate) is_resumable: bool,
     /// Whether its HTTP proxy integrations pass WebSocket connections through.
     pub(crate) has_tunnels: bool,
+    /// The maximum duration of a stream or a connection.
+    pub(crate) stream_lifetime: Option<Duration>,
     /// The web ACL, if one is associated.
     pub(crate) web_acl: Option<Box<StageAcl>>,
     /// The settings in the API's current tags.
@@ -262,6 +265,7 @@ impl CompiledStage {
             needs_details,
             canary,
             usage_identifier,
+            stream_lifetime: stream_lifetime(tags),
             web_acl: None,
             api_tags: ApiTags::default(),
         }
@@ -292,6 +296,7 @@ impl CompiledStage {
             usage_identifier: None,
             is_resumable: false,
             has_tunnels: false,
+            stream_lifetime: None,
             web_acl: None,
             api_tags: ApiTags::default(),
         }

@@ -30,6 +30,7 @@ pub struct Routes {
     /// opened.
     pub wants_keys: bool,
     by_key: Table<String, Arc<CompiledRoute>>,
+    groups: Option<Arc<CompiledRoute>>,
 }
 
 /// A route, ready to run.
@@ -75,6 +76,12 @@ impl Routes {
         own.or_else(|| self.by_key.get(DEFAULT))
     }
 
+    /// The route whose checks apply to a client's own requests to groups. That is `$default`, or else
+    /// a substitute with the stage's default settings, which requires a key if `$connect` does.
+    pub(crate) fn of_groups(&self) -> Option<&Arc<CompiledRoute>> {
+        self.groups.as_ref()
+    }
+
     /// Compiles the routes. `staged` gives the stage's settings for each.
     pub(super) fn new(
         snapshot: &Snapshot,
@@ -84,32 +91,39 @@ impl Routes {
     ) -> Self {
         let authorizers = super::authorizer::of_routes(snapshot, variables);
         let mut models = Models::default();
-        let compile = |(number, SnapshotRoute { route, responses }): (usize, &SnapshotRoute)| {
-            let (staged, settings) = staged(route);
-            let data_is_shown = settings.data_trace_enabled == Some(true);
-            let compiled = CompiledRoute {
-                has_target: route.target.is_some(),
-                replies: !responses.is_empty(),
-                models: MessageModels::new(route, snapshot, variables, &mut models),
-                hides_data: !data_is_shown,
-                tells_failures_only: !data_is_shown
-                    && settings.logging_level == Some(LoggingLevel::Error),
-                method: Arc::new(method(
-                    (number, route),
-                    snapshot,
-                    variables,
-                    tls,
-                    &authorizers,
-                    staged,
-                )),
+        let mut compile =
+            |(number, SnapshotRoute { route, responses }): (usize, &SnapshotRoute)| {
+                let (staged, settings) = staged(route);
+                let data_is_shown = settings.data_trace_enabled == Some(true);
+                let compiled = CompiledRoute {
+                    has_target: route.target.is_some(),
+                    replies: !responses.is_empty(),
+                    models: MessageModels::new(route, snapshot, variables, &mut models),
+                    hides_data: !data_is_shown,
+                    tells_failures_only: !data_is_shown
+                        && settings.logging_level == Some(LoggingLevel::Error),
+                    method: Arc::new(method(
+                        (number, route),
+                        snapshot,
+                        variables,
+                        tls,
+                        &authorizers,
+                        staged,
+                    )),
+                };
+                (route.key.clone(), Arc::new(compiled))
             };
-            (route.key.clone(), Arc::new(compiled))
-        };
-        let by_key: Table<_, _> = snapshot.routes.iter().enumerate().map(compile).collect();
+        let by_key: Table<_, _> = snapshot.routes.iter().enumerate().map(&mut compile).collect();
+        let groups = by_key.get(DEFAULT).cloned().or_else(|| {
+            let (number, connect) =
+                snapshot.routes.iter().enumerate().find(|(_, it)| it.route.key == CONNECT)?;
+            let route = Route { key: DEFAULT.to_owned(), target: None, ..connect.route.clone() };
+            Some(compile((number, &SnapshotRoute { route, responses: Vec::new() })).1)
+        });
         let wants_keys =
             by_key.values().any(|route: &Arc<CompiledRoute>| route.method.api_key_required);
         let selection = Selection::compile(&snapshot.api.route_selection_expression, variables);
-        Self { selection, wants_keys, by_key }
+        Self { selection, wants_keys, by_key, groups }
     }
 }
 

@@ -19,11 +19,12 @@ mod tests;
 mod thread_context;
 mod timers;
 
+use std::future::poll_fn;
 use std::pin::Pin;
 use std::rc::Rc;
 use std::task::{self, Poll};
 
-use actix::fut::ActorFuture;
+use actix::fut::{ActorFuture, ActorFutureExt, wrap_future};
 use actix::{Actor, ActorContext, AsyncContext, Context, Handler, MessageResult};
 use bytes::Bytes;
 use futures_util::future::join3;
@@ -94,6 +95,13 @@ impl ConnectionActor {
                 groups: &groups,
             };
             let registration = registry.register(&new, actor.address());
+            if let Some(watch) = context.execute.watch_lifetime(&connection) {
+                let expiry = wrap_future(poll_fn(move |task| watch.poll(task)));
+                actor.spawn(
+                    expiry
+                        .map(|_, _: &mut Self, actor| actor.notify(CloseConnection::going_away())),
+                );
+            }
             let session = Session::new(socket, Bytes::from(response), unread, Instant::now());
             let execute = Rc::clone(&context.execute);
             let messages = InFlightMessages::new(execute, Rc::clone(&connection), registration);

@@ -19,6 +19,7 @@ use super::requests::{Client, Requests};
 use super::session::{CloseStatus, FINISH_TIMEOUT, MessageHandler, PollContext, Session};
 use super::thread_context::ThreadContext;
 use super::timers::{TimerFired, TimerId, Timers};
+use crate::execute::Watch;
 use crate::websocket::handle::CloseConnection;
 use crate::websocket::registry::{Registry, SocketRegistration};
 use crate::websocket::resume::protocol::{self, FINAL};
@@ -64,6 +65,7 @@ impl SocketContext {
                     &connection.stage,
                     move || recipient.do_send(CloseConnection::going_away()),
                 ),
+                watch: client.execute.watch_socket(connection, &client.record),
                 session: Session::new(socket, greeting, unread, Instant::now()),
                 requests: Requests::new(client, self.thread.limits.wire.takes_binary),
                 timer: None,
@@ -102,6 +104,7 @@ struct OpenSocket {
     timer: Option<TimerId>,
     holdings: Holdings,
     registration: SocketRegistration,
+    watch: Watch,
     /// The earliest time of the close frame, if the client has to resume elsewhere.
     leaving: Option<Pin<Box<Sleep>>>,
 }
@@ -143,6 +146,9 @@ impl SocketActor {
         let SocketContext { thread, timers, .. } = &*self.context;
         let limits = &thread.limits;
         let now = Instant::now();
+        if let Poll::Ready(cutoff) = open.watch.poll(task) {
+            open.close(cutoff.message(), now);
+        }
         open.poll_requests(task, now);
         let (unsent, closure) =
             open.requests.client.link.receive(task.waker(), |sequence, payload| {
@@ -187,7 +193,7 @@ impl SocketActor {
     fn end(&mut self, actor: &mut Context<Self>) {
         actor.stop();
         let Some(open) = self.open.take() else { return };
-        let OpenSocket { session, mut requests, timer, holdings, registration, leaving } = open;
+        let OpenSocket { session, mut requests, timer, holdings, registration, leaving, .. } = open;
         self.context.timers.cancel(timer);
         let (socket, CloseStatus { code, reason }) = session.finish();
         let has_left = leaving.is_some() && code == GOING_AWAY;

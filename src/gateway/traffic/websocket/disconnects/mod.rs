@@ -194,9 +194,6 @@ impl DisconnectCoordinator {
 impl ChangeListener for DisconnectCoordinator {
     fn changed(&self, key: &str) {
         if let Some((api, stage)) = keys::parse_api_stage(key).or_else(|| keys::parse_stage(key)) {
-            self.inner.registry.close_tunnels(|of, name| {
-                (of, name) == (&api, &stage) && self.is_deleted(of, name)
-            });
             if let Some(connections) = self.inner.registry.stage(api.as_str(), stage.as_str()) {
                 self.close_if_deleted(&connections);
             }
@@ -206,7 +203,6 @@ impl ChangeListener for DisconnectCoordinator {
     }
 
     fn reload(&self) {
-        self.inner.registry.close_tunnels(|api, stage| self.is_deleted(api, stage));
         let stages = self.inner.registry.stages();
         stages.iter().for_each(|connections| self.close_if_deleted(connections));
         self.yield_to_takeover();

@@ -6,6 +6,7 @@ use super::super::messages::StageKey;
 use crate::execute::domain_name;
 use crate::message::Request;
 use crate::stage::Directory;
+use turnpike_model::connection::MANAGEMENT_HEADER;
 
 /// Maximum number of segments in a path that names anything.
 const MAX_SEGMENTS: usize = 4;
@@ -18,7 +19,7 @@ pub struct Target {
     pub(super) subject: Subject,
     /// The path within the stage, decoded and without its leading slash.
     pub(super) path: String,
-    /// Whether the request came to the default endpoint of an API that has it disabled.
+    /// Whether the request came to a disabled default endpoint, or to no WebSocket API.
     pub(super) is_disabled: bool,
     /// The API's region, unless it follows the cluster's.
     pub(super) region: Option<String>,
@@ -56,15 +57,18 @@ pub(super) fn find(directory: &Directory, request: &Request) -> Option<Target> {
     if !within.starts_with('@') && !within.starts_with("%40") {
         return None;
     }
-    let stage = directory.find(&address.api, address.stage)?;
-    stage.base.routes.as_ref()?;
+    let stage = directory.find(&address.api, address.stage).filter(|it| it.base.routes.is_some());
+    if stage.is_none() && request.headers.last_text(MANAGEMENT_HEADER).is_none() {
+        return None;
+    }
     let (subject, path) = read(within);
     Some(Target {
         stage: StageKey { api: (&*address.api).into(), stage: address.stage.into() },
-        region: stage.base.region.clone(),
+        region: stage.as_ref().and_then(|it| it.base.region.clone()),
         subject,
         path,
-        is_disabled: address.form.is_default_endpoint() && stage.base.endpoint_disabled,
+        is_disabled: stage
+            .is_none_or(|it| address.form.is_default_endpoint() && it.base.endpoint_disabled),
     })
 }
 

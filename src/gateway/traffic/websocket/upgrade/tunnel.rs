@@ -1,11 +1,14 @@
 //! Passes a connection through to the backend of a REST or an HTTP API. It has the node's limits for
 //! WebSocket connections, and takes part in drains.
 
+use std::future::poll_fn;
 use std::rc::Weak;
 
+use futures_util::FutureExt;
+
 use super::{Upgrader, check_rate, prepare};
-use crate::execute::Handshake;
 use crate::execute::tunnel::Accepted;
+use crate::execute::{Cutoff, Handshake, Watch};
 use crate::message::Request;
 use crate::websocket::handshake;
 use turnpike_http::server::Opening;
@@ -30,7 +33,7 @@ impl Upgrader {
             let limiter = self.limiter.clone();
             Handshake { accept, rate: Box::pin(async move { check_rate(&limiter).await }) }
         });
-        let Accepted { backend, headers, mut log } =
+        let Accepted { backend, headers, mut log, watch } =
             self.context.execute.open_tunnel(request, caller, handshake).await?;
         let (accept, mut holdings) = checked.expect("only a valid handshake is forwarded as one");
         let response = handshake::response(&accept, arrived, &headers);
@@ -40,13 +43,13 @@ impl Upgrader {
             lifetime: limits.lifetime,
             holder,
             drain: Signal::default(),
-            deletion: self.registry.deletion(&log.api, &log.stage),
+            cutoff: poll_fn(move |task| watch.poll(task).map(Cutoff::name)).boxed_local().fuse(),
         };
         let drain = terms.drain.clone();
         let registration =
             self.registry.register_socket(&log.api, &log.stage, move || drain.raise());
         Ok(Box::new(move |mut socket, unread| {
-            let size = log.size() + if backend.is_secure() { SECURE } else { PLAIN };
+            let size = log.size() + Watch::SIZE + if backend.is_secure() { SECURE } else { PLAIN };
             let Some(charge) = memory::take(holder, size) else {
                 log.summary.reason = "memory";
                 return drop(log);

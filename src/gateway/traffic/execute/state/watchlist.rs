@@ -1,0 +1,188 @@
+//! The rule for long-lived exchanges: each ends with its key, its stage or its lifetime
+//! (docs/sockets-and-grpc.md#when-access-ends).
+//!
+//! Each worker reviews its own exchanges. Polling needs no message from the many changes that can
+//! revoke a key, and also notices a key that expires.
+
+use std::cell::{Cell, RefCell};
+use std::rc::Rc;
+use std::sync::Arc;
+use std::task::{Context, Poll, Waker};
+use std::time::Duration;
+
+use slab::Slab;
+use tokio::time::{Instant, sleep};
+
+use crate::stage::Slot;
+use crate::usage::{KeyAccess, KeyCache};
+use turnpike_http::ByteStream;
+
+/// Time between two reviews.
+const INTERVAL: Duration = Duration::from_secs(1);
+/// Number of consecutive reviews that must find a key invalid. Moving a key to another plan takes
+/// two calls, between which it has no access.
+const STRIKES: u8 = 3;
+/// Number of exchanges after which a review lets other tasks run.
+const BATCH: usize = 256;
+
+/// Why the gateway ends an exchange.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Cutoff {
+    Revocation,
+    Deletion,
+    Lifetime,
+}
+
+impl Cutoff {
+    /// The name in metrics and access logs.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Revocation => "revocation",
+            Self::Deletion => "deletion",
+            Self::Lifetime => "lifetime",
+        }
+    }
+
+    /// The explanation for the caller.
+    pub(crate) fn message(self) -> &'static str {
+        match self {
+            Self::Revocation => "The API key is no longer valid",
+            Self::Deletion => "The stage no longer exists",
+            Self::Lifetime => "The stream has reached its maximum duration",
+        }
+    }
+}
+
+/// The open exchanges of one worker.
+pub(crate) struct Watchlist {
+    keys: Rc<KeyCache>,
+    entries: RefCell<Slab<Rc<Entry>>>,
+    is_running: Cell<bool>,
+}
+
+struct Entry {
+    stage: Slot,
+    key: RefCell<Option<Arc<KeyAccess>>>,
+    started: Instant,
+    strikes: Cell<u8>,
+    cutoff: Cell<Option<Cutoff>>,
+    waker: RefCell<Waker>,
+    body: RefCell<Option<ByteStream>>,
+}
+
+/// Keeps an exchange on the list until it is dropped.
+pub(crate) struct Watch {
+    list: Rc<Watchlist>,
+    index: usize,
+    entry: Rc<Entry>,
+}
+
+impl Watchlist {
+    pub(crate) fn new(keys: Rc<KeyCache>) -> Rc<Self> {
+        Rc::new(Self { keys, entries: RefCell::default(), is_running: Cell::new(false) })
+    }
+
+    /// Adds an exchange that depends on a stage, and perhaps on a key.
+    pub(crate) fn add(
+        self: &Rc<Self>,
+        stage: Slot,
+        key: Option<Arc<KeyAccess>>,
+        started: Instant,
+    ) -> Watch {
+        let entry = Rc::new(Entry {
+            stage,
+            key: RefCell::new(key),
+            started,
+            strikes: Cell::new(0),
+            cutoff: Cell::new(None),
+            waker: RefCell::new(Waker::noop().clone()),
+            body: RefCell::new(None),
+        });
+        if !self.is_running.replace(true) {
+            tokio::task::spawn_local(Rc::clone(self).run());
+        }
+        let index = self.entries.borrow_mut().insert(Rc::clone(&entry));
+        Watch { list: Rc::clone(self), index, entry }
+    }
+
+    /// Reviews all exchanges until none is left.
+    async fn run(self: Rc<Self>) {
+        loop {
+            sleep(INTERVAL).await;
+            self.entries.borrow_mut().shrink_to_fit();
+            if self.entries.borrow().is_empty() {
+                return self.is_running.set(false);
+            }
+            let (now, count) = (Instant::now(), self.entries.borrow().capacity());
+            for index in 0..count {
+                let entry = self.entries.borrow().get(index).map(Rc::clone);
+                if let Some(entry) = entry.filter(|it| it.cutoff.get().is_none())
+                    && let Some(cutoff) = entry.review(&self.keys, now)
+                {
+                    entry.end(cutoff);
+                }
+                if index % BATCH == BATCH - 1 {
+                    tokio::task::yield_now().await;
+                }
+            }
+        }
+    }
+}
+
+impl Entry {
+    fn review(&self, keys: &KeyCache, now: Instant) -> Option<Cutoff> {
+        let Some(stage) = &*self.stage.load() else { return Some(Cutoff::Deletion) };
+        if stage.stream_lifetime.is_some_and(|lifetime| now - self.started >= lifetime) {
+            return Some(Cutoff::Lifetime);
+        }
+        let mut key = self.key.borrow_mut();
+        let changed = key.as_mut().filter(|key| !key.is_current())?;
+        // As for a new request, a key that cannot be read is invalid.
+        if let Ok(Some(current)) = keys.access(changed.value(), &stage.api, &stage.name) {
+            *changed = current;
+            self.strikes.set(0);
+        } else {
+            self.strikes.update(|count| count + 1);
+        }
+        (self.strikes.get() == STRIKES).then_some(Cutoff::Revocation)
+    }
+
+    fn end(&self, cutoff: Cutoff) {
+        self.cutoff.set(Some(cutoff));
+        drop(self.body.take());
+        self.waker.borrow().wake_by_ref();
+    }
+}
+
+impl Watch {
+    /// The memory of a watch, in bytes.
+    pub(crate) const SIZE: usize = size_of::<Self>() + size_of::<Entry>();
+
+    /// Why the exchange has to end, if it has to.
+    pub(crate) fn cutoff(&self) -> Option<Cutoff> {
+        self.entry.cutoff.get()
+    }
+
+    /// Ready when the exchange has to end.
+    pub(crate) fn poll(&self, task: &Context<'_>) -> Poll<Cutoff> {
+        self.entry.waker.borrow_mut().clone_from(task.waker());
+        self.cutoff().map_or(Poll::Pending, Poll::Ready)
+    }
+
+    /// Ends the exchange without waiting for a review.
+    pub(crate) fn end(&self, cutoff: Cutoff) {
+        self.entry.end(cutoff);
+    }
+
+    /// The place for the response's body. The review itself drops the body, which cancels the
+    /// backend's call: a caller that stops reading could otherwise keep sending.
+    pub(crate) fn body(&self) -> &RefCell<Option<ByteStream>> {
+        &self.entry.body
+    }
+}
+
+impl Drop for Watch {
+    fn drop(&mut self) {
+        self.list.entries.borrow_mut().remove(self.index);
+    }
+}
