@@ -60,6 +60,7 @@ LONGEST = (
     "test_deploy_tools",
     "test_supervisors",
     "test_slow_links",
+    "test_charges",
     "test_console",
     "test_terraform_functions",
     "test_terraform_pools",
