@@ -114,39 +114,51 @@ fn climbed(path: &str) -> Option<String> {
     twice.split('/').any(|segment| segment == "..").then(|| resolved(&twice))
 }
 
+/// Whether a rule matches a path.
+type PathTest<'r> = &'r dyn Fn(&str) -> bool;
+
 /// A kind of punctuation that a server may omit.
 struct Omission {
     omit: Step,
-    /// Each function puts another character in the place of the punctuation.
-    probes: &'static [fn(&str, char) -> String],
+    /// Whether a rule still matches a path with this character in the place of the punctuation.
+    is_replaceable: fn(&str, char, PathTest<'_>) -> bool,
 }
 
 /// The steps of [`shortened`], in their order.
 const OMISSIONS: [Omission; 4] = [
-    Omission {
-        omit: without_parameters,
-        probes: &[|path, other| path.replace(';', &other.to_string())],
-    },
-    Omission {
-        omit: without_escaped_parameters,
-        probes: &[|path, other| {
-            let escape = format!("%{:x}", u32::from(other));
-            path.replace(';', &other.to_string()).replace("%3B", &escape).replace("%3b", &escape)
-        }],
-    },
+    Omission { omit: without_parameters, is_replaceable: has_needless_semicolon },
+    Omission { omit: without_escaped_parameters, is_replaceable: has_needless_semicolon },
     Omission {
         omit: resolved,
-        probes: &[
-            |path, other| path.replacen("//", &format!("/{other}/"), 1),
-            |path, other| path.replacen("//", &format!("/{other}"), 1),
-            |path, other| path.replacen("//", &format!("{other}/"), 1),
-        ],
+        is_replaceable: |path, other, matches| {
+            let forms = [format!("/{other}/"), format!("/{other}"), format!("{other}/")];
+            forms.iter().any(|form| matches(&path.replacen("//", form, 1)))
+        },
     },
     Omission {
         omit: without_trailing_slash,
-        probes: &[|path, other| format!("{}{other}", path.strip_suffix('/').unwrap_or(path))],
+        is_replaceable: |path, other, matches| {
+            matches(&format!("{}{other}", path.strip_suffix('/').unwrap_or(path)))
+        },
     },
 ];
+
+/// Tries the first semicolon of each segment alone, so that a needed one excuses no other.
+fn has_needless_semicolon(path: &str, other: char, matches: PathTest<'_>) -> bool {
+    let forms = [(";", other.to_string()), ("%3b", format!("%{:x}", u32::from(other)))];
+    let mut start = 0;
+    for segment in path.to_ascii_lowercase().split('/') {
+        let found =
+            forms.iter().filter_map(|(mark, form)| Some((start + segment.find(mark)?, form)));
+        if let Some((at, form)) = found.min()
+            && matches(&[&path[..at], form, &path[at + form.len()..]].concat())
+        {
+            return true;
+        }
+        start += segment.len() + 1;
+    }
+    false
+}
 
 /// One character of each class that a wildcard may stand for. Their escapes have only digits.
 const STAND_INS: [char; 4] = ['a', 'A', '0', '!'];
@@ -157,19 +169,19 @@ const STAND_INS: [char; 4] = ['a', 'A', '0', '!'];
 /// A rule asks for punctuation if no other character can take its place: `^/orders/` asks for the
 /// last slash of `/orders/`, but `^/orders.+` does not. Only the rule's results count, so rules with
 /// the same meaning get the same answer.
-pub fn is_intended(path: &str, matches: &dyn Fn(&str) -> bool) -> bool {
+pub fn is_intended(path: &str, matches: PathTest<'_>) -> bool {
     climbed(path).is_none_or(|it| matches(&it)) && survives(path, &OMISSIONS, matches)
 }
 
-fn survives(path: &str, omissions: &[Omission], matches: &dyn Fn(&str) -> bool) -> bool {
-    let [Omission { omit, probes }, later @ ..] = omissions else { return true };
+fn survives(path: &str, omissions: &[Omission], matches: PathTest<'_>) -> bool {
+    let [Omission { omit, is_replaceable }, later @ ..] = omissions else { return true };
     let shorter = omit(path);
     let is_harmless = if shorter == path {
         true
     } else if matches(&shorter) {
         survives(&shorter, later, matches)
     } else {
-        !probes.iter().any(|probe| STAND_INS.iter().any(|other| matches(&probe(path, *other))))
+        !STAND_INS.iter().any(|other| is_replaceable(path, *other, matches))
     };
     is_harmless && survives(path, later, matches)
 }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use percent_encoding::percent_decode;
 use turnpike_model::readings::{PathReading, is_intended};
 
 use crate::addresses::{Forwarded, IpSet};
@@ -112,6 +113,13 @@ impl Text {
         })
     }
 
+    /// Whether the transformations keep a path's semicolons. Otherwise, the test only seems to ask
+    /// for them.
+    fn sees_semicolons(&self, path: &str) -> bool {
+        let count = |text: &[u8]| percent_decode(text).filter(|byte| *byte == b';').count();
+        count(&self.steps.apply(path.as_bytes())) == count(path.as_bytes())
+    }
+
     /// A statement that asks for a part of the path need not match the readings that omit it.
     #[inline(never)]
     fn matches_spellings(&self, subject: &Subject<'_>, spellings: &Spellings) -> bool {
@@ -126,7 +134,9 @@ impl Text {
                 let has_matched = if readings == Readings::All {
                     as_sent
                         && (spellings.shortened.iter().all(|it| matches_path(it))
-                            || (probe(request.path) && is_intended(request.path, &probe)))
+                            || (probe(request.path)
+                                && self.sees_semicolons(request.path)
+                                && is_intended(request.path, &probe)))
                 } else {
                     let others = spellings.paths.as_ref();
                     as_sent || others.is_none_or(|all| all.iter().any(|it| matches_path(it)))

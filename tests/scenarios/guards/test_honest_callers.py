@@ -89,6 +89,24 @@ def test_a_path_that_is_not_forwarded_is_not_ambiguous(node, backend):
         assert (status("/stores/ME"), status("/stores/me")) == (expected, 403), other
 
 
+def test_a_protected_mock_hides_the_backends_handler(node, backend):
+    paths = {"/{name}": proxied(backend, "/{name}"), "/env": {ANY: (mock(response="{}"), IAM)}}
+    assert deployed(node, paths)[1]("/%65nv") == 400
+
+
+def test_a_semicolon_that_a_rule_needs_excuses_no_other(node, backend):
+    api, status = open_proxy(node, backend)
+    rules = {"session": (matching("UriPath", r"\.js(;id=\w+)?$|^/prod/cars;v=1"), ALLOW)}
+    for text, step in [(".css", "HTML_ENTITY_DECODE"), ("/public/", "CMD_LINE")]:
+        rules[step] = (rule := has("UriPath", text), ALLOW)
+        steps = [{"Priority": at, "Type": it} for at, it in enumerate(("URL_DECODE", step))]
+        rule["ByteMatchStatement"]["TextTransformations"] = steps
+    protect(node, f"/restapis/{api}/stages/prod", rules, BLOCK)
+    assert {*map(status, ("/a.js;id=1", "/cars;v=1;b", "/a.css", "/public/"))} == {200}
+    for path in ("/a;.js;id=1", "/a;.cs&%23115;", "/a;%2Fpublic;%2F", "/a/public;%2F"):
+        assert status(path) == 403, path
+
+
 def test_an_overwritten_path_counts_as_forwarded_unless_it_is_constant(node, backend):
     for path, expected in [("/search", 200), ("$request.path", 400), ("/$request.path.id", 400)]:
         api, mapped = http_apis.HttpApi([node]), {"overwrite:path": path}
@@ -128,12 +146,20 @@ def by_signature(node, functions, paths, statements):
 def test_a_callers_grant_covers_the_folder_of_a_proxy(node, functions, guard):
     arn = lambda path: f"arn:aws:execute-api:*:*:*/prod/GET/{path}"
     statements = [
-        statement("execute-api:Invoke", [arn("orders/*"), arn("pets/*"), arn("users/*")]),
+        statement(
+            "execute-api:Invoke", [arn("orders/*"), arn("pets/*"), arn("users/*"), arn("cars?*")]
+        ),
         statement("execute-api:Invoke", arn("users"), "Deny"),
     ]
     with guard(node, functions, ("/{proxy+}", "/pets"), statements) as (api, status):
         assert status("/orders/") == 200
-        literal = {"/orders": 403, "/pets/": 200, "/users/": 200, "/orders/%252e%252e/a/": 200}
+        literal = {
+            "/orders": 403,
+            "/cars/": 200,
+            "/pets/": 200,
+            "/users/": 200,
+            "/orders/%252e%252e/a/": 200,
+        }
         assert {status(path) for path in literal} == {403}
         found = reasons(node, api, len(literal))
         assert {path: 200 if REMEDY in found[path] else 403 for path in literal} == literal

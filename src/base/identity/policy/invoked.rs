@@ -15,8 +15,8 @@ pub(super) const INVOKE: &str = "execute-api:Invoke";
 /// The context key that waives other readings. With the value [`readings::LITERAL`], none counts.
 /// The key is looked up only if a reading changes a result, so ordinary requests do not pay for it.
 pub const PATHS_KEY: &str = readings::PATHS_TAG;
-/// The value of [`PATHS_KEY`] with which only statements that restrict access use other readings.
-pub const LITERAL_GRANTS: &str = "literal-grants";
+/// The value of [`PATHS_KEY`] with which a grant for `orders/*` covers `orders/`.
+pub const FOLDER_GRANTS: &str = "folder-grants";
 
 /// The last part of such a resource's ARN.
 pub(super) struct Invoked<'a> {
@@ -62,9 +62,12 @@ impl<'a> Invoked<'a> {
             pattern.matches_place(&place, usize::MAX, context)
                 || (all.contains(&place) && is_listed(&place))
         };
-        all.iter().all(|it| is_listed(it))
-            || context(PATHS_KEY).iter().any(|it| it == readings::LITERAL || it == LITERAL_GRANTS)
-            || (pattern.has_irregular_place() && readings::is_intended(self.path(), &names))
+        if all.iter().all(|it| is_listed(it)) {
+            return true;
+        }
+        let waiver = context(PATHS_KEY);
+        let may_ask = waiver == [FOLDER_GRANTS] || pattern.has_irregular_place();
+        waiver == [readings::LITERAL] || (may_ask && readings::is_intended(self.path(), &names))
     }
 
     fn path(&self) -> &str {

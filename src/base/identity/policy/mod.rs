@@ -27,7 +27,7 @@ use syntax::{listed, mismatch};
 
 pub use document::{DocumentKind, Malformed, check_document};
 pub use grants::{Grants, Layer, Match, Named, Ruling};
-pub use invoked::{LITERAL_GRANTS, PATHS_KEY};
+pub use invoked::{FOLDER_GRANTS, PATHS_KEY};
 pub use keys::context_keys;
 pub use pattern::Wildcards;
 pub use position::{Position, statement_positions};

@@ -112,11 +112,9 @@ impl MethodGuard {
             && other.models.iter().all(|(kind, name)| model(kind) == Some(name))
     }
 
-    /// Whether the method's requests could reach the handler of `other`. A mock has no handler, but
-    /// beside a greedy method it may hide one of that method's backend.
+    /// Whether the method's requests could reach the handler of `other`.
     pub fn may_reach(&self, other: &Self) -> bool {
         self.handler.may_reach(&other.handler)
-            && (*other.program() != CalledProgram::Mock || is_greedy(&self.path))
     }
 
     /// Whether the method's requests could reach the handler of `other` without that method's checks.

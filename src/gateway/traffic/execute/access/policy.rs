@@ -5,7 +5,7 @@ use std::cell::Cell;
 use crate::execute::state::Context;
 use crate::message::Refusal;
 use turnpike_identity::policy::{
-    AccessRequest, Decision, LITERAL_GRANTS, PATHS_KEY, Policy, StatementId,
+    AccessRequest, Decision, FOLDER_GRANTS, PATHS_KEY, Policy, StatementId,
 };
 use turnpike_model::rest::AuthorizationType;
 use turnpike_model::{arn, readings};
@@ -60,7 +60,7 @@ pub(super) fn ask<T>(
 /// The value of a context key for the request with this ARN.
 fn condition(context: &Context, arn: &str, key: &str) -> Option<String> {
     context.condition(key).or_else(|| {
-        (key == PATHS_KEY && is_folder_of_proxy(context, arn)).then(|| LITERAL_GRANTS.to_owned())
+        (key == PATHS_KEY && is_folder_of_proxy(context, arn)).then(|| FOLDER_GRANTS.to_owned())
     })
 }
 
