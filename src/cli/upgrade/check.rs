@@ -88,6 +88,7 @@ async fn check(arguments: Arguments) -> anyhow::Result<bool> {
     listeners.extend(serve.tls_admin.into_iter().chain(serve.tls_metrics));
     let mut releases = Vec::new();
     let mut problems = MemberProblems::default();
+    let mut member_count = 0;
     let contents = if let Some(file) = &backup {
         load(async |contents| {
             let input =
@@ -109,13 +110,14 @@ async fn check(arguments: Arguments) -> anyhow::Result<bool> {
             output.print(&result, "All nodes already run this release.")?;
             return Ok(false);
         }
+        member_count = members.len();
         problems = member_problems(&status);
         listeners = of_members(&remote, members, &listeners);
         load(async |contents| fetch(&remote, contents).await).await?
     };
     releases.push(contents.release);
     let from = releases.into_iter().min_by_key(|it| Release::of(it)).unwrap_or_default();
-    let nodes = node_settings(*serve, node_memory_mib, listeners);
+    let nodes = node_settings(*serve, node_memory_mib, listeners, member_count);
     let (origins, release) = (contents.evidence.origins().unwrap_or_default(), Release::of(&from));
     let findings =
         turnpike_upgrade::check(&contents.inventory, &origins, release, &nodes, &problems).await?;
@@ -138,11 +140,13 @@ fn node_settings(
     serve: serve::Arguments,
     memory_mib: Option<u64>,
     listeners: Vec<SocketAddr>,
+    member_count: usize,
 ) -> NodeSettings {
     // The defaults of both budgets follow a quarter of the node's memory.
     let quarter = memory_mib.map_or_else(serve::memory_for_bodies, |mib| (mib << 20) / 4);
     NodeSettings {
         is_public_url_secure: serve.public_url.map(|url| url.endpoint("api").scheme == "https"),
+        has_several_members: member_count > 1,
         has_tls: serve.tls_gateway.is_some(),
         has_trusted_proxies: !serve.trusted_proxies.is_empty(),
         has_proxy_protocol: serve.proxy_protocol,

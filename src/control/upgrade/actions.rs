@@ -41,12 +41,20 @@ const PORTAL_NAMES: Rule<'_> = Rule::notice(
 );
 const FURTHER_ACTIONS: Rule<'_> = Rule::notice(
     "forwarded-actions",
-    "A call for the emulator needs every permission that it needs at AWS, such as those for an ACL, \
+    "A call for the emulator needs further permissions, as at AWS, such as those for an ACL, \
      tags, a version or an index in its input.",
     "If the calls have such inputs, add the missing permissions before the upgrade.",
 );
 /// The actions of EventBridge that need `events:TagResource` if their input has tags.
 const TAGGING_ACTIONS: [&str; 2] = ["events:CreateEventBus", "events:PutRule"];
+/// The further actions that a call needs on another resource than its own.
+const OTHER_RESOURCES: [&str; 5] = [
+    "iam:PassRole",
+    "kms:ReEncryptTo",
+    "secretsmanager:GetSecretValue",
+    "secretsmanager:ListSecrets",
+    "sqs:SendMessage",
+];
 
 pub(crate) fn check(
     inventory: &Inventory,
@@ -56,8 +64,11 @@ pub(crate) fn check(
 ) -> io::Result<()> {
     inventory.each_holder(|subject, held| {
         if nodes.has_emulator {
-            findings.add_parts(FURTHER_ACTIONS, subject.clone(), missing_actions(held, nodes));
-            findings.add_parts(FURTHER_ACTIONS, subject.clone(), missing_indexes(held));
+            let granted = held.meeting_conditions(&["Allow"]);
+            for held in [held, &granted, &held.meeting_conditions(&["Allow", "Deny"])] {
+                findings.add_parts(FURTHER_ACTIONS, subject.clone(), missing_actions(held, nodes));
+                findings.add_parts(FURTHER_ACTIONS, subject.clone(), missing_indexes(held));
+            }
         }
         if release >= Release::V0_4 {
             return;
@@ -105,10 +116,13 @@ fn publishes_without_domain_names(held: &HeldPolicies) -> bool {
 fn missing_actions(held: &HeldPolicies, nodes: &NodeSettings) -> Vec<String> {
     let pairs = nodes.further_actions.iter().map(|(own, further)| (own.as_str(), further.as_str()));
     let pairs = pairs.chain(TAGGING_ACTIONS.map(|own| (own, "events:TagResource")));
-    pairs
-        .filter(|(own, further)| held.allows_somewhere(own) && !held.allows_somewhere(further))
-        .map(|(own, further)| format!("{own} without {further}"))
-        .collect()
+    let is_missing = |(own, further): &(&str, &str)| {
+        if OTHER_RESOURCES.contains(further) && !held.allows(further, "*") {
+            return held.allows_somewhere(own) && !held.allows_somewhere(further);
+        }
+        held.resources.iter().any(|it| held.allows(own, it) && !held.allows(further, it))
+    };
+    pairs.filter(is_missing).map(|(own, further)| format!("{own} without {further}")).collect()
 }
 
 fn missing_indexes(held: &HeldPolicies) -> Vec<String> {

@@ -1,16 +1,20 @@
-//! Finds the routes, policies and web ACLs that reject ordinary requests from 0.4.0 on, because a
-//! backend could read those requests in another way.
+//! Finds the routes, policies and web ACLs that treat ordinary requests differently from 0.4.0 or
+//! 0.5.0 on, because a backend could read those requests in another way.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{HashMap, HashSet};
 use std::io;
+
+use serde_json::Value;
 
 use crate::findings::{Findings, Rule, Severity, Subject};
 use crate::inventory::Inventory;
+use crate::release::Release;
 use crate::served::Served;
+use crate::statements::{PathUse, path_uses};
 use turnpike_catalog::keys;
-use turnpike_identity::policy::ResourcePolicy;
 use turnpike_mapping::guards::ambiguous_pair;
 use turnpike_model::id::{ApiId, StageName};
+use turnpike_model::json::{items, text};
 use turnpike_model::waf::{Resource, parse_arn};
 
 const ROUTES: Rule<'_> = Rule {
@@ -19,8 +23,8 @@ const ROUTES: Rule<'_> = Rule {
     message: "A request gets 400 if its backend could take it for a better protected route, such as \
               /orders/ or /Orders for /orders.",
     remedy: "If the API's backends read paths literally, set its tag turnpike:paths=literal before \
-             the upgrade, and skip 0.4.0, which ignores it. Otherwise, the rejection closes a hole: \
-             correct the callers' paths, and accept this finding.",
+             the upgrade. 0.4.0 ignores it, so stop all nodes and skip that release. Otherwise, the \
+             rejection closes a hole: correct the callers' paths, and accept this finding.",
 };
 const BASE_PATHS: Rule<'_> = Rule {
     severity: Severity::Notice,
@@ -34,12 +38,25 @@ const POLICIES: Rule<'_> = Rule {
               no longer cover /pets/, and a denial ignores case.",
     ..ROUTES
 };
-const AUTHORIZERS: Rule<'_> = Rule {
+const POSSIBLE_POLICIES: Rule<'_> = Rule {
     severity: Severity::Notice,
-    message: "If these authorizers return policies that name paths, a grant for pets/* may no longer \
-              cover /pets/, and a denial ignores case.",
+    message: "If these statements, or the policies of these authorizers, name paths, a grant for \
+              pets/* may no longer cover /pets/, and a denial ignores case.",
     ..POLICIES
 };
+const FOLDERS: Rule<'_> = Rule::notice(
+    "folder-grants",
+    "On a greedy or $default route with authorization, a grant for orders/* covers /orders/, which \
+     0.4.0 denied. The backend may respond as it does for /orders.",
+    "If such a grant must not reach /orders, add a Deny for orders/, or give /orders its own route.",
+);
+const ALLOWED_PATHS: Rule<'_> = Rule::notice(
+    "allowed-paths",
+    "These grants and rules may no longer allow a path with a semicolon, a repeated slash or an \
+     escaped dot segment. For example, *.pdf does not cover /a;b.pdf, which a backend may read as /a.",
+    "If callers use such paths, allow the shorter path too. If the API's backends read paths \
+     literally, set its tag turnpike:paths=literal.",
+);
 const ACL_PATHS: Rule<'_> = Rule {
     check: "web-acl-paths",
     message: "These rules also see a path decoded and in lowercase, so more requests get 403. A rule \
@@ -59,69 +76,97 @@ const ACL_BODIES: Rule<'_> = Rule {
 struct AffectedRules {
     subject: Subject,
     of_paths: Vec<String>,
+    of_allowed_paths: Vec<String>,
     of_bodies: Vec<String>,
 }
 
-pub(crate) fn check(inventory: &Inventory, findings: &mut Findings) -> io::Result<()> {
+pub(crate) fn check(
+    inventory: &Inventory,
+    release: Release,
+    findings: &mut Findings,
+) -> io::Result<()> {
     let acls = web_acls(inventory)?;
     let shared = shared_domains(inventory)?;
-    let mut signed = BTreeSet::new();
+    let gains_readings = release < Release::V0_4;
+    let mut signed = HashSet::new();
     inventory.each_served(|served| {
         if let Some(acl) = acls.get(&(served.api.clone(), served.stage.clone())) {
             let place =
                 |rule| format!("api {}, {}", served.api, served.place(format!("rule {rule}")));
-            if served.is_http_api {
-                findings.add_parts(
-                    ACL_BODIES,
-                    acl.subject.clone(),
-                    acl.of_bodies.iter().map(place),
-                );
-            }
-            if served.has_path_readings {
-                findings.add_parts(ACL_PATHS, acl.subject.clone(), acl.of_paths.iter().map(place));
+            for (rule, names, applies) in [
+                (ACL_BODIES, &acl.of_bodies, gains_readings && served.is_http_api),
+                (ACL_PATHS, &acl.of_paths, gains_readings && served.has_path_readings),
+                (ALLOWED_PATHS, &acl.of_allowed_paths, served.has_path_readings),
+            ] {
+                if applies {
+                    findings.add_parts(rule, acl.subject.clone(), names.iter().map(place));
+                }
             }
         }
-        if served.has_path_readings {
-            check_paths(served, findings);
+        if !served.has_path_readings {
+            return;
+        }
+        check_policies(served, release, findings);
+        if served.has_signed_routes {
+            signed.insert((served.api.clone(), served.stage.clone(), served.has_protected_proxy));
+        }
+        if gains_readings {
+            for [weaker, protected] in served.guards.iter().filter_map(|it| ambiguous_pair(it)) {
+                let place = served.place(format!("{weaker} can reach {protected}"));
+                findings.add(ROUTES, served.subject(), [place]);
+            }
             let domains = shared.get(&served.api).into_iter().flatten();
             findings.add_parts(BASE_PATHS, served.subject(), domains.cloned());
-            signed.extend(served.has_signed_routes.then(|| served.api.clone()));
         }
     })?;
     inventory.each_holder(|subject, held| {
-        for api in signed.iter().filter(|api| held.resources.iter().any(|it| may_name(it, api))) {
-            for (name, policy) in &held.policies {
-                let statements = policy.path_statements().into_iter();
-                let places = statements.map(|it| format!("api {api}: policy {name}, {it}"));
-                findings.add_parts(POLICIES, subject.clone(), places);
+        for (api, stage, has_proxy) in &signed {
+            for (name, policy) in &held.documents {
+                for (path_use, number) in path_uses(policy, api, stage) {
+                    let Some(rule) = rule_for(path_use, release, *has_proxy) else { continue };
+                    let place = format!("api {api}: policy {name}, statement {number}");
+                    findings.add(rule, subject.clone(), [place]);
+                }
             }
         }
     })
 }
 
-fn check_paths(served: &Served, findings: &mut Findings) {
-    for [weaker, protected] in served.guards.iter().filter_map(|it| ambiguous_pair(it)) {
-        let place = served.place(format!("{weaker} can reach {protected}"));
-        findings.add(ROUTES, served.subject(), [place]);
+fn check_policies(served: &Served, release: Release, findings: &mut Findings) {
+    let mut add = |path_use, part: String| {
+        if let Some(rule) = rule_for(path_use, release, served.has_protected_proxy) {
+            findings.add(rule, served.subject(), [served.place(part)]);
+        }
+    };
+    let policy = served.policy.as_deref().and_then(|it| serde_json::from_str(it).ok());
+    for (path_use, number) in path_uses(&policy.unwrap_or_default(), &served.api, &served.stage) {
+        add(path_use, format!("resource policy, statement {number}"));
     }
-    let parse = |text: &str| ResourcePolicy::of_api(text, served.api.as_str()).ok();
-    if let Some(policy) = served.policy.as_deref().and_then(parse) {
-        let statements = policy.path_statements().into_iter();
-        let places = statements.map(|it| served.place(format!("resource policy, {it}")));
-        findings.add_parts(POLICIES, served.subject(), places);
-    }
+    // The policies that authorizers return are not stored.
     for (authorizer, _) in served.authorizers.iter().filter(|(it, _)| it.uri.is_some()) {
-        let place = served.place(format!("authorizer {}", authorizer.name));
-        findings.add(AUTHORIZERS, served.subject(), [place]);
+        add(PathUse::Uncertain, format!("authorizer {}", authorizer.name));
     }
 }
 
-/// Whether a policy's resource may be a path of an API.
-fn may_name(resource: &str, api: &ApiId) -> bool {
-    let Some((start, _)) = resource.split_once('/') else { return false };
-    let id = start.rsplit(':').next().unwrap_or_default();
-    matches!(start.split(':').nth(2), Some("execute-api" | "*") | None)
-        && (id == api.as_str() || id.contains(['*', '?', '}']))
+fn rule_for(path_use: PathUse, release: Release, has_proxy: bool) -> Option<Rule<'static>> {
+    match path_use {
+        PathUse::Pattern => Some(ALLOWED_PATHS),
+        PathUse::Denial | PathUse::Folder if release < Release::V0_4 => Some(POLICIES),
+        PathUse::Uncertain if release < Release::V0_4 => Some(POSSIBLE_POLICIES),
+        PathUse::Folder | PathUse::Uncertain => has_proxy.then_some(FOLDERS),
+        PathUse::Denial => None,
+    }
+}
+
+/// The names of the rules that may let a request pass because of its path.
+fn allowing_rules(resource: &Resource) -> Vec<&str> {
+    let may_allow = |rule: &&Value| {
+        let statement = rule["Statement"].to_string();
+        statement.contains(r#""UriPath":"#)
+            && (rule["Action"].get("Allow").is_some() || statement.contains(r#""NotStatement":"#))
+    };
+    let rules = resource.definition.get("Rules").into_iter().flat_map(items);
+    rules.filter(may_allow).map(|rule| text(&rule["Name"])).collect()
 }
 
 fn web_acls(inventory: &Inventory) -> io::Result<HashMap<(ApiId, StageName), AffectedRules>> {
@@ -137,6 +182,7 @@ fn web_acls(inventory: &Inventory) -> io::Result<HashMap<(ApiId, StageName), Aff
         let rules = AffectedRules {
             subject: Subject::new("web ACL", &acl.name),
             of_paths: names(turnpike_waf::path_rules),
+            of_allowed_paths: names(allowing_rules),
             of_bodies: names(turnpike_waf::oversize_body_rules),
         };
         all.insert((association.api, association.stage), rules);

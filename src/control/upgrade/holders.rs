@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::io;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::findings::Subject;
 use crate::inventory::Inventory;
@@ -17,7 +17,8 @@ use turnpike_model::json::{items, text};
 #[derive(Default)]
 pub(crate) struct HeldPolicies {
     /// Each policy with its name.
-    pub(crate) policies: Vec<(String, Policy)>,
+    pub(crate) documents: Vec<(String, Value)>,
+    policies: Vec<Policy>,
     /// The resource patterns of all statements.
     pub(crate) resources: BTreeSet<String>,
 }
@@ -26,7 +27,7 @@ impl HeldPolicies {
     /// Adds inline and attached policies.
     pub(crate) fn add(&mut self, inventory: &Inventory, policies: &Policies) -> io::Result<()> {
         for (name, document) in &policies.inline {
-            self.add_document(name, document);
+            self.add_document(name, serde_json::from_str(document).unwrap_or_default());
         }
         for arn in &policies.attached {
             let partition = arn.split(':').nth(1).unwrap_or_default();
@@ -36,26 +37,42 @@ impl HeldPolicies {
                 None => inventory.get(&keys::managed_policy(name))?,
             };
             if let Some(document) = policy.as_ref().and_then(|it| it.default_document()) {
-                self.add_document(name, document);
+                self.add_document(name, serde_json::from_str(document).unwrap_or_default());
             }
         }
         Ok(())
     }
 
-    fn add_document(&mut self, name: &str, document: &str) {
-        let document: Value = serde_json::from_str(document).unwrap_or_default();
+    fn add_document(&mut self, name: &str, document: Value) {
         for statement in items(&document["Statement"]) {
             let named =
                 items(&statement["Resource"]).iter().chain(items(&statement["NotResource"]));
             self.resources.extend(named.map(|resource| text(resource).to_owned()));
         }
-        self.policies.extend(Policy::parse(&document).map(|policy| (name.to_owned(), policy)));
+        self.policies.extend(Policy::parse(&document));
+        self.documents.push((name.to_owned(), document));
+    }
+
+    /// The policies for a call that meets the conditions of all statements with one of these effects,
+    /// and no others.
+    pub(crate) fn meeting_conditions(&self, effects: &[&str]) -> Self {
+        let mut held = Self::default();
+        for (name, document) in &self.documents {
+            let mut statements = items(&document["Statement"]).to_vec();
+            statements.retain_mut(|statement| {
+                let condition = statement.as_object_mut().and_then(|it| it.remove("Condition"));
+                condition.is_none() || effects.contains(&text(&statement["Effect"]))
+            });
+            // Without a version, variables are text, so each resource matches itself.
+            held.add_document(name, json!({"Statement": statements}));
+        }
+        held
     }
 
     /// Whether the policies allow a call. Condition keys count as absent.
     pub(crate) fn allows(&self, action: &str, resource: &str) -> bool {
         let request = AccessRequest { action, resource, also_in: None, context: &|_| Vec::new() };
-        let decisions: Vec<_> = self.policies.iter().map(|(_, it)| it.decide(&request)).collect();
+        let decisions: Vec<_> = self.policies.iter().map(|it| it.decide(&request)).collect();
         decisions.contains(&Decision::Allowed) && !decisions.contains(&Decision::ExplicitDeny)
     }
 

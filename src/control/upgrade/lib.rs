@@ -21,7 +21,9 @@ mod release;
 mod roles;
 mod served;
 mod settings;
+mod skipping;
 mod stages;
+mod statements;
 mod stopped;
 mod versions;
 
@@ -58,10 +60,11 @@ pub async fn check(
         backends::check(inventory, nodes, &mut findings)?;
     }
     if release < Release::V0_4 {
-        guards::check(inventory, &mut findings)?;
+        skipping::check(inventory, nodes, &mut findings)?;
         budget::check(inventory, nodes.catalog_budget, &mut findings)?;
     }
     if release <= Release::V0_4 {
+        guards::check(inventory, release, &mut findings)?;
         portals::check(inventory, release, nodes, &mut findings)?;
         stages::check(inventory, origins, release, &mut findings)?;
         actions::check(inventory, release, nodes, &mut findings)?;

@@ -8,8 +8,9 @@ use crate::stopped::Outbound;
 const ADDRESS_SHARE: Rule<'_> = Rule::notice(
     "address-share",
     "One address gets at most three quarters of the memory for callers and their bodies. Behind a \
-     load balancer, all callers have one address, and further requests get 503.",
-    "Add the load balancer to --trusted-proxies, or raise --bodies-mib by a third.",
+     load balancer that does not report addresses, all callers have one, and further requests get 503.",
+    "Add the load balancer to --trusted-proxies, and make it send X-Forwarded-For or the PROXY \
+     protocol. Otherwise, raise --bodies-mib by a third.",
 );
 const CONTROL_BODIES: Rule<'_> = Rule::notice(
     "control-bodies",
@@ -35,6 +36,24 @@ const BUCKETS: Rule<'_> = Rule::notice(
      the cluster until they are created again.",
     "To create buckets in the cluster, start the nodes with --keep-buckets.",
 );
+const LOCAL_CALLS: Rule<'_> = Rule::notice(
+    "quickstart-access",
+    "A quickstart passes calls from its own machine to the emulator without credentials. That \
+     includes everyone who reaches it through a TCP forwarder on that machine.",
+    "If you forward a quickstart's port, set --public-url.",
+);
+const AUDIT_NAMES: Rule<'_> = Rule::notice(
+    "audit-names",
+    "The audit events of forwarded S3 calls have the operation's name, such as DeleteBucketCors \
+     instead of PutBucketCORS.",
+    "Add the new names to the queries and alerts that select such events.",
+);
+const FORMS: Rule<'_> = Rule::notice(
+    "upload-forms",
+    "An upload form for the emulator gets 400 if it repeats a field, or has a key above 1,024 bytes \
+     or more than 20 KB of fields.",
+    "Send each field once, and shorten long keys and fields.",
+);
 const HELM: Rule<'_> = Rule::notice(
     "helm-upgrade",
     "If the cluster runs on Kubernetes, `helm upgrade` stops, because a finding needs action.",
@@ -47,6 +66,8 @@ pub struct NodeSettings {
     pub outbound: Outbound,
     /// Whether `--public-url` has the scheme `https`, if that flag is set.
     pub is_public_url_secure: Option<bool>,
+    /// Whether the cluster is known to have more than one member.
+    pub has_several_members: bool,
     /// Whether `--tls-gateway` is set.
     pub has_tls: bool,
     /// Whether `--trusted-proxies` is set.
@@ -81,17 +102,24 @@ pub(crate) fn check(
     nodes: &NodeSettings,
     findings: &mut Findings,
 ) {
-    if release >= Release::V0_4 {
+    if release > Release::V0_4 {
         return;
     }
     let needs_action = findings.has(Severity::Access) || findings.has(Severity::Action);
-    let moves_buckets = nodes.has_emulator && !nodes.keeps_buckets;
+    let is_before_0_4 = release < Release::V0_4;
+    let moves_buckets = is_before_0_4 && nodes.has_emulator && !nodes.keeps_buckets;
+    let forwarded_calls = !is_before_0_4 && nodes.has_emulator;
+    // A trusted proxy may be a TCP load balancer that reports no addresses.
+    let knows_addresses = nodes.has_trusted_proxies && nodes.has_proxy_protocol;
     for (rule, setting, applies) in [
-        (ADDRESS_SHARE, "--bodies-mib", !nodes.has_trusted_proxies),
-        (CONTROL_BODIES, "--control-bodies-mib", nodes.has_lower_control_budget),
+        (ADDRESS_SHARE, "--bodies-mib", is_before_0_4 && !knows_addresses),
+        (CONTROL_BODIES, "--control-bodies-mib", is_before_0_4 && nodes.has_lower_control_budget),
         // No document shows whether scripts use these two commands.
-        (QUICKSTART_URLS, "quickstart --urls", true),
-        (EMULATOR_CALLS, "env --aws-endpoint", true),
+        (QUICKSTART_URLS, "quickstart --urls", is_before_0_4),
+        (EMULATOR_CALLS, "env --aws-endpoint", is_before_0_4),
+        (LOCAL_CALLS, "--public-url", nodes.has_emulator && nodes.is_public_url_secure.is_none()),
+        (AUDIT_NAMES, "--aws-endpoint", forwarded_calls),
+        (FORMS, "--aws-endpoint", forwarded_calls),
         (BUCKETS, "--aws-endpoint", moves_buckets),
         (HELM, "upgradeCheck.acceptFindings", needs_action),
     ] {

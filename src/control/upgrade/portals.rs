@@ -18,7 +18,7 @@ const OPEN: Rule<'_> = Rule {
     message: "Sign-up was open by default before 0.4.0, and these portals keep that setting. Anyone \
               with an account at a portal's OpenID provider can become a customer.",
     remedy: "Unless that is intended, run `turnpike portal settings ID --open-sign-up false`, and \
-             review the portal's customers.",
+             review the portal's customers. To keep it open, pass --accept-findings.",
 };
 const POSSIBLY_OPEN: Rule<'_> = Rule {
     severity: Severity::Notice,
@@ -31,8 +31,8 @@ const REDIRECTS: Rule<'_> = Rule {
     severity: Severity::Action,
     message: "These portals redirect plain HTTP to HTTPS. If a proxy terminates TLS without sending \
               X-Forwarded-Proto, clients other than current browsers are redirected in a loop.",
-    remedy: "If a proxy terminates TLS, set the portal's tag turnpike:tls=proxy before the upgrade, \
-             and skip 0.4.0, which ignores it.",
+    remedy: "If a proxy terminates TLS, set the portal's tag turnpike:tls=proxy before the upgrade. \
+             0.4.0 ignores it, so stop all nodes and skip that release.",
 };
 const HARMLESS_REDIRECTS: Rule<'_> = Rule { severity: Severity::Notice, ..REDIRECTS };
 const PROVIDERS: Rule<'_> = Rule::notice(

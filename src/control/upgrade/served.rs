@@ -39,6 +39,8 @@ pub(crate) struct Served {
     pub(crate) policy: Option<String>,
     /// Whether a route has the authorization `AWS_IAM`.
     pub(crate) has_signed_routes: bool,
+    /// Whether a greedy or `$default` route has authorization.
+    pub(crate) has_protected_proxy: bool,
     pub(crate) has_default_route: bool,
     /// The keys of the routes that require an API key, with or without an integration.
     pub(crate) keyed_routes: HashSet<String>,
@@ -121,6 +123,10 @@ impl Served {
         let mut routes = Vec::new();
         let mut keyed_routes = HashSet::new();
         let mut has_signed_routes = false;
+        let proxies = resources.iter().filter(|it| it.path.ends_with("+}"));
+        let has_protected_proxy = proxies
+            .flat_map(|it| &it.methods)
+            .any(|it| it.authorization_type != rest::AuthorizationType::None);
         for resource in resources {
             routes.extend(resource.methods.into_iter().filter_map(|method| {
                 let key = format!("{} {}", method.verb, resource.path);
@@ -147,6 +153,7 @@ impl Served {
             guards,
             policy: api.policy,
             has_signed_routes,
+            has_protected_proxy,
             has_default_route: false,
             keyed_routes,
             variable_sets,
@@ -190,6 +197,9 @@ impl Served {
             guards,
             policy: None,
             has_signed_routes: all().any(|it| it.authorization == AuthorizationType::AwsIam),
+            has_protected_proxy: all()
+                .filter(|it| it.key == http::DEFAULT || it.key.ends_with("+}"))
+                .any(|it| it.authorization != AuthorizationType::None),
             has_default_route: all().any(|it| it.key == http::DEFAULT),
             keyed_routes: all().filter(|it| it.api_key_required).map(|it| it.key.clone()).collect(),
             variable_sets,

@@ -19,6 +19,11 @@ const ROLLOUTS: Rule<'_> = Rule::notice(
     "For such a deployment, add max-outcome-shift=off to the tag canary-rollout after all nodes are \
      upgraded.",
 );
+const ROLLOUT_STATUS: Rule<'_> = Rule::notice(
+    "rollout-status",
+    "A rollout's status has numbers for p50, p90 and p99 even if nothing was measured.",
+    "If a script tests them for null, make it read `unmeasured`.",
+);
 const CACHES: Rule<'_> = Rule::notice(
     "shared-caches",
     "These caches no longer share a response that fits only one caller. Backends get more requests if \
@@ -52,6 +57,7 @@ pub(crate) fn check(
         let resumes = served.is_websocket_api && is_resumable(tags);
         for (rule, applies) in [
             (ROLLOUTS, release < Release::V0_4 && tags.contains_key(ROLLOUT_TAG)),
+            (ROLLOUT_STATUS, release == Release::V0_4 && tags.contains_key(ROLLOUT_TAG)),
             (CACHES, served.has_cache && !served.is_http_api),
             (GROUP_MESSAGES, resumes && !served.has_default_route),
         ] {
