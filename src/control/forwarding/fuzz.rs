@@ -202,7 +202,8 @@ fn check_chunks(input: &[u8]) {
     if let (Ok(()), Body::Whole(body)) = (wire::join_chunks(&mut sent), &sent.body) {
         assert!(body.len() < input.len());
         for (name, value) in sent.headers.by_text().skip(1) {
-            assert!(name.starts_with("x-amz-checksum-") && !value.as_bytes().contains(&b'\r'));
+            assert!(name.to_ascii_lowercase().starts_with("x-amz-checksum-"), "{name}");
+            assert!(!value.as_bytes().contains(&b'\r'));
         }
     }
 }

@@ -18,10 +18,10 @@ use turnpike_control::wire::{Call, Error};
 use turnpike_control::{Audited, Control, request_id};
 use turnpike_http::client::http1::Client;
 use turnpike_identity::sigv4::Refusal;
+use turnpike_mapping::path::decoded;
 
 /// The starts of the paths that emulators serve for themselves.
-const CONTROLS: [&str; 5] =
-    ["/moto-api/", "/_localstack/", "/_aws/ses", "/_aws/sns/", "/_aws/sqs/"];
+const CONTROLS: [&str; 5] = ["/moto-api", "/_localstack/", "/_aws/ses", "/_aws/sns/", "/_aws/sqs/"];
 /// The paths below the ID of a user pool at which an emulator publishes the pool's keys.
 const OF_POOLS: [&str; 2] = [".well-known/jwks.json", ".well-known/openid-configuration"];
 /// The headers by which proxies, and the integrations of APIs, show that they call for somebody else.
@@ -92,7 +92,8 @@ impl Anonymous {
     pub(crate) fn of(head: &Call) -> Option<Self> {
         let path = routes::s3_path(head);
         // moto takes any URL with this text for a presigned one.
-        let has_signature = [&path, &head.query].iter().any(|it| it.contains("Signature="));
+        let has_signature =
+            [&path, &head.query].iter().any(|it| decoded(it).contains("Signature="));
         if has_signature || head.header("authorization").is_some() || head.scope().is_some() {
             return None;
         }

@@ -48,6 +48,7 @@ OBJECT = {"Bucket": "further", "Key": "k"}
 VERSIONS = {"Bucket": "further", "Delete": {"Objects": [{"Key": "k", "VersionId": "null"}]}}
 ROLE = f"arn:aws:iam::{ACCOUNT}:role/feedback"
 WITH_ROLE = {"Name": "logged", "Attributes": {"SQSFailureFeedbackRoleArn": ROLE}}
+POOL = {"PoolName": "p", "SmsConfiguration": {"SnsCallerArn": ROLE}}
 TAGGED = {"Name": "tagged", "Tags": [{"Key": "a", "Value": "b"}]}
 
 
@@ -59,6 +60,7 @@ TAGGED = {"Name": "tagged", "Tags": [{"Key": "a", "Value": "b"}]}
         ("sns", "create_topic", TAGGED, "sns:CreateTopic", "sns:TagResource"),
         ("events", "create_event_bus", TAGGED, "events:CreateEventBus", "events:TagResource"),
         ("sns", "create_topic", WITH_ROLE, "sns:*", "iam:PassRole"),
+        ("cognito-idp", "create_user_pool", POOL, "cognito-idp:*", "iam:PassRole"),
     ],
 )
 def test_an_input_needs_its_further_action(node, service, operation, given, own, further):
@@ -262,7 +264,7 @@ def test_local_programs_read_only_public_objects_anonymously(cloud):
         == "open"
     )
     assert fetch(f"{cloud.endpoint}/{name}/missing").status == 404
-    for path in (f"{name}/a/private", f"{name}/a/private?aSignature=", name, "usageplans/a"):
+    for path in (f"{name}/a/private", f"{name}/a/private?a%53ignature=", name, "usageplans/a"):
         assert fetch(f"{cloud.endpoint}/{path}").status == 403, path
     assert fetch(f"{cloud.endpoint}/{name}/a/public", "DELETE").status == 403
 

@@ -6,7 +6,7 @@ use super::{Forwarded, MAX_NAME, MAX_RESOURCES, NamedResource, Need};
 use crate::routes::{self, Service};
 use crate::table::{self, Names, ResourceRule};
 use turnpike_control::wire::Call;
-use turnpike_model::json::{children, items, members, scalar, text};
+use turnpike_model::json::{children, members, scalar, text};
 
 /// The members in which the ARN of a role is only a label.
 const LABELS: [&str; 3] = ["Tags", "UserPoolTags", "tags"];
@@ -106,7 +106,9 @@ impl<'a> Inputs<'a> {
         while let Some(value) = values.pop().filter(|_| roles.len() <= MAX_RESOURCES) {
             roles.extend(Need::of_role(text(value)));
             let others = members(value).filter(|(name, _)| !LABELS.contains(&name.as_str()));
-            values.extend(others.map(|(_, member)| member).chain(items(value)));
+            values.extend(
+                others.map(|(_, member)| member).chain(value.as_array().into_iter().flatten()),
+            );
         }
         if self.is_opaque || roles.len() > MAX_RESOURCES {
             return vec![Need::new("iam", "PassRole", None)];
