@@ -29,7 +29,8 @@ class Client:
     """A connection whose handshake is done, and its requests by their numbers."""
 
     def __init__(self, connection, window: int = 1 << 20):
-        assert connection.selected_alpn_protocol() == "h2"
+        if isinstance(connection, ssl.SSLSocket):
+            assert connection.selected_alpn_protocol() == "h2"
         self.socket = connection
         config = H2Configuration(
             header_encoding="latin-1",

@@ -90,3 +90,38 @@ impl WaitTimer {
         self.timer.poll_until(until, context)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::future::poll_fn;
+
+    use tokio::time::timeout;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_body_ends_only_if_it_pauses_or_falls_behind() {
+        let [head, idle, lag] = [10, 15, 30].map(Duration::from_secs);
+        // The bytes at the start, the later pieces, the seconds between them, and the time of the end.
+        for (start, piece, pause, expected) in [
+            (0, 1024, 1, None),
+            (0, 14 << 10, 14, None),
+            (0, 1 << 20, 16, Some(15)),
+            (0, 1, 4, Some(30)),
+            (10 << 20, 1, 4, Some(30)),
+            (0, 3 << 10, 7, Some(48)),
+        ] {
+            let mut timer = WaitTimer::new(ReadTimeouts { head, idle, lag: Some(lag) });
+            let (began, mut ended) = (Instant::now(), None);
+            timer.advance(start);
+            while ended.is_none() && began.elapsed().as_secs() < 3600 {
+                let waiting = poll_fn(|task| timer.poll_timeout(Part::Body, task));
+                let result = timeout(Duration::from_secs(pause), waiting).await;
+                ended = result.ok().map(|()| began.elapsed().as_secs());
+                timer.received();
+                timer.advance(piece);
+            }
+            assert_eq!(ended, expected, "{piece} bytes every {pause} s");
+        }
+    }
+}
