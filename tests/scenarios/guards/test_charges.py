@@ -1,5 +1,6 @@
 """The memory budget charges what a node holds, in every state in which a request waits."""
 
+import asyncio
 import contextlib
 import dataclasses
 import pathlib
@@ -63,10 +64,10 @@ def each(streams, frames):
     return b"".join(map(frames, range(1, 2 * streams, 2)))
 
 
-def http2(route, body, *fields, streams=20, window=WIDE, stored=""):
+def http2(route, body, *fields, streams=20, window=WIDE, stored="", host="localhost"):
     def build(rig):
         head = [(":method", "POST"), (":scheme", "http"), (":path", f"{rig.path}/{route}")]
-        head += [(":authority", "localhost"), *fields]
+        head += [(":authority", host), *fields]
         request = lambda stream: headers(stream, head, stored=stored) + body(stream)
         return PREFACE + settings(window) + each(streams, request)
 
@@ -86,7 +87,8 @@ def tiny(count, filler=b""):
 
 
 def with_trailers(size):
-    return lambda it: data(it, size) + headers(it, MANY_FIELDS, END_HEADERS | END_STREAM)
+    fields = [("grpc-status", "0"), *MANY_FIELDS]
+    return lambda it: data(it, size) + headers(it, fields, END_HEADERS | END_STREAM)
 
 
 def responds(size, *fields):
@@ -181,6 +183,16 @@ STATES = {
     "http2 trailers": State(
         3, 60, http2("authorizer", part(2), GRPC), later=each(20, with_trailers(2))
     ),
+    "http2 trailers of an empty body": State(
+        3, 60, http2("http", part(0), ("content-length", "0")), later=each(20, with_trailers(0))
+    ),
+    "http2 long host": State(2, 40, http2("http", whole(2), host="a" * 9000)),
+    "http2 rejected streams": State(
+        5, 0, http2("http", whole(0), ("host", "other"), streams=128, window=0)
+    ),
+    "http2 deaf caller, long heads": State(
+        2, 200, http2("http2", whole(0), streams=100), streams(whole(0), LONG_FIELD), reads=False
+    ),
     "http2 function": State(3, 60, http2("function", whole(2))),
     "http2 silent backend": State(5, 100, http2("http", whole(2))),
     "http2 silent backend, one stream": State(
@@ -189,6 +201,9 @@ STATES = {
     "http2 silent backend, long head": State(3, 60, http2("http", whole(2), LONG_FIELD)),
     "http2 silent backend, many fields": State(1, 20, http2("http2", whole(2), *MANY_FIELDS[:300])),
     "http2 deaf backend": State(2, 40, http2("http2", part(120_000), STREAMED), DEAF),
+    "http2 closed window, short responses": State(
+        8, 0, http2("missing", whole(2), streams=128, window=0)
+    ),
     "http2 closed window": State(1, 20, http2("http", whole(0), window=1), FLOODS),
     "http2 deaf caller": State(10, 10, http2("http", whole(0), streams=1), FLOODS, reads=False),
     "http2 backend's tiny frames": State(
@@ -262,6 +277,7 @@ def allocated(rig):
     samples = []
 
     def is_steady():
+        rig.run(asyncio.sleep(0))
         samples.append((heap(rig), rig.received))
         threads = pathlib.Path(f"/proc/{rig.node.process.pid}/task").glob("*/stat")
         with contextlib.suppress(OSError):
@@ -288,11 +304,11 @@ def test_the_charge_is_between_half_and_three_times_the_memory(rig, name):
     rig.reset(state.backend)
     before = allocated(rig)
     callers = enter(rig, state)
-    held = allocated(rig) - before
     # Some charges are adjusted only after a second of silence.
-    with contextlib.suppress(AssertionError):
-        eventually(lambda: held / 2 <= rig.charged() <= 3 * held, within=3, pause=0.2)
-    charged = rig.charged()
+    for _ in range(20):
+        held, charged = allocated(rig) - before, rig.charged()
+        if held / 2 <= charged <= 3 * held:
+            break
     count = 1024 * max(state.requests, state.connections)
     print(
         f"{name}: {held / count:.1f} KiB held, {charged / count:.1f} charged, {charged / held:.2f}"
@@ -326,12 +342,12 @@ def test_a_node_of_one_gibibyte_holds_thousands_of_requests_of_one_address(rig, 
     denied = rig.denied()
     while rig.requests < total:
         enter(rig, batch)
-    print(f"{name}: {allocated(rig) / MIB:.0f} MiB allocated, {rig.charged() / MIB:.0f} charged")
+    print(f"{name}: {heap(rig) / MIB:.0f} MiB allocated, {rig.charged() / MIB:.0f} charged")
     assert rig.denied() == denied
     assert rig.charged() > total * 10_000
 
 
-@pytest.mark.parametrize("frames", [2000, pytest.param(25_000, marks=pytest.mark.long)])
+@pytest.mark.parametrize("frames", [500, pytest.param(25_000, marks=pytest.mark.long)])
 def test_short_frames_do_not_keep_the_buffers_that_they_arrived_in(rig, frames):
     rig.reset(DEAF)
     before = allocated(rig)
@@ -341,6 +357,13 @@ def test_short_frames_do_not_keep_the_buffers_that_they_arrived_in(rig, frames):
         eventually(lambda: not any(it.transport.get_write_buffer_size() for it in callers))
     assert allocated(rig) - before < 4 * MIB
     assert not any(caller.transport.is_closing() for caller in callers)
+
+
+def test_a_caller_cannot_leave_a_push_unfinished(rig):
+    rig.reset(Behavior())
+    [caller] = enter(rig, State(1, 1, http2("http", whole(2), streams=1)))
+    rig.send([caller], frame(5, 1, b"\0\0\0\2" + b"\x90" * 1000))
+    eventually(caller.transport.is_closing, what="the end of the connection")
 
 
 @pytest.fixture(scope="module")

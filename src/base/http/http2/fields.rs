@@ -41,9 +41,9 @@ pub(crate) fn trimmed(value: &HeaderValue) -> Option<FieldValue<'_>> {
     FieldValue::new(value.as_bytes().trim_ascii())
 }
 
-/// The memory of a message's fields, in bytes.
+/// The memory of a message's fields with their copy or their spare room, in bytes.
 pub(crate) fn memory_of(map: &HeaderMap) -> usize {
-    map.iter().map(|(name, value)| FIELD + name.as_str().len() + value.len()).sum()
+    map.iter().map(|(name, value)| 2 * (FIELD + name.as_str().len() + value.len())).sum()
 }
 
 /// Converts the fields of a response. Returns `None` if HTTP/1.1 could not carry one of them.

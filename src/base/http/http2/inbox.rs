@@ -25,7 +25,7 @@ const ALLOWANCE: usize = 4 << 10;
 pub(crate) enum Arrived {
     /// The body and its trailers are complete.
     Whole(Bytes, Option<HeaderMap>),
-    Partly(Inbox, Copying),
+    Partly(Inbox),
 }
 
 /// Whether the reader of a body wants its trailers.
@@ -38,13 +38,20 @@ pub(crate) enum Trailers {
 /// A body that is still arriving.
 pub(crate) struct Inbox(Rc<RefCell<Shared>>);
 
-/// Copies frames into an inbox, until the body ends or the inbox is dropped.
+/// Has a stream's frames discarded after its inbox is dropped. `h2` would keep the trailers.
+pub(crate) struct Discarding {
+    _shared: Rc<RefCell<Shared>>,
+}
+
+/// Takes frames out of `h2`, until the body ends or its inbox and any [`Discarding`] are dropped.
 #[must_use]
 pub(crate) struct Copying(Weak<RefCell<Shared>>);
 
 struct Shared {
-    /// Dropped at the end, or after an error, so that `h2` discards any further frames.
+    /// `None` after the end.
     stream: Option<RecvStream>,
+    /// Whether the reader has left, or the budget had no room.
+    is_discarding: bool,
     unread: Vec<u8>,
     wanted: Trailers,
     trailers: Option<HeaderMap>,
@@ -58,18 +65,36 @@ struct Shared {
 impl Inbox {
     /// Starts to receive a body. Its unread bytes are charged to `holder`.
     pub(crate) fn open(stream: RecvStream, holder: Holder, wanted: Trailers) -> Arrived {
-        let (unread, trailers, error, reader, copier, account) = Default::default();
+        let (is_discarding, unread, trailers, error, reader, copier, account) = Default::default();
         let stream = Some(stream);
-        let mut shared =
-            Shared { stream, unread, wanted, trailers, error, reader, copier, holder, account };
+        let mut shared = Shared {
+            stream,
+            is_discarding,
+            unread,
+            wanted,
+            trailers,
+            error,
+            reader,
+            copier,
+            holder,
+            account,
+        };
         if shared.poll_end(&mut Context::from_waker(Waker::noop())).is_ready()
             && shared.error.is_none()
         {
-            return Arrived::Whole(shared.unread.into_boxed_slice().into(), shared.trailers);
+            let whole = std::mem::take(&mut shared.unread).into_boxed_slice();
+            return Arrived::Whole(whole.into(), shared.trailers.take());
         }
-        let shared = Rc::new(RefCell::new(shared));
-        let copying = Copying(Rc::downgrade(&shared));
-        Arrived::Partly(Self(shared), copying)
+        Arrived::Partly(Self(Rc::new(RefCell::new(shared))))
+    }
+
+    /// The future that fills the inbox. The inbox's owner has to run it.
+    pub(crate) fn copying(&self) -> Copying {
+        Copying(Rc::downgrade(&self.0))
+    }
+
+    pub(crate) fn discarding(&self) -> Discarding {
+        Discarding { _shared: Rc::clone(&self.0) }
     }
 
     pub(crate) fn holder(&self) -> Holder {
@@ -84,14 +109,14 @@ impl Inbox {
         let shared = &mut *self.0.borrow_mut();
         if !shared.unread.is_empty() {
             let piece = std::mem::take(&mut shared.unread).into_boxed_slice();
-            // Less always fits, and the window of a failed stream does not matter.
-            let _ = shared.charge();
+            shared.charge();
+            // The window of a failed stream does not matter.
             if let Some(stream) = &mut shared.stream {
                 let _ = stream.flow_control().release_capacity(piece.len());
             }
             return Poll::Ready(Some(Ok(piece.into())));
         }
-        if shared.stream.is_none() {
+        if shared.stream.is_none() || shared.is_discarding {
             return Poll::Ready(shared.error.take().map(Err));
         }
         shared.reader = Some(task.waker().clone());
@@ -106,7 +131,13 @@ impl Inbox {
 
 impl Drop for Inbox {
     fn drop(&mut self) {
-        if let Some(copier) = self.0.borrow_mut().copier.take() {
+        self.0.borrow_mut().discard();
+    }
+}
+
+impl Drop for Shared {
+    fn drop(&mut self) {
+        if let Some(copier) = self.copier.take() {
             copier.wake();
         }
     }
@@ -132,15 +163,15 @@ pub(crate) fn body_error(error: &h2::Error) -> BodyError {
 impl Shared {
     fn poll_end(&mut self, task: &mut Context<'_>) -> Poll<()> {
         if let Some(mut stream) = self.stream.take() {
-            let copied = self.poll_copy(&mut stream, task);
-            match (self.charge(), copied) {
-                (Ok(()), Poll::Pending) => self.stream = Some(stream),
-                (Ok(()), Poll::Ready(result)) => self.error = result.err(),
-                (Err(error), _) => self.error = Some(error),
+            match self.poll_copy(&mut stream, task) {
+                Poll::Pending => self.stream = Some(stream),
+                Poll::Ready(result) => self.error = self.error.take().or(result.err()),
             }
+            self.charge();
         }
         let has_ended = self.stream.is_none();
-        if let Some(reader) = self.reader.take_if(|_| has_ended || !self.unread.is_empty()) {
+        let has_news = has_ended || self.is_discarding || !self.unread.is_empty();
+        if let Some(reader) = self.reader.take_if(|_| has_news) {
             reader.wake();
         }
         self.copier = (!has_ended).then(|| task.waker().clone());
@@ -161,12 +192,18 @@ impl Shared {
     }
 
     /// Charges the contents, or drops them if there is no room.
-    fn charge(&mut self) -> Result<(), h2::Error> {
+    fn charge(&mut self) {
         let held = self.unread.capacity() + self.trailers.as_ref().map_or(0, memory_of);
-        if self.account.set(self.holder, held) {
-            return Ok(());
+        if self.is_discarding {
+            self.discard();
+        } else if !self.account.set(self.holder, held) {
+            self.discard();
+            self.error = Some(Reason::ENHANCE_YOUR_CALM.into());
         }
+    }
+
+    fn discard(&mut self) {
+        self.is_discarding = true;
         (self.unread, self.trailers, self.account) = Default::default();
-        Err(Reason::ENHANCE_YOUR_CALM.into())
     }
 }

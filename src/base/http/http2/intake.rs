@@ -24,6 +24,7 @@ const PRIORITY_FIELDS: usize = 5;
 // Types of frames, and their flags.
 const DATA: u8 = 0;
 const HEADERS: u8 = 1;
+const PUSH_PROMISE: u8 = 5;
 const CONTINUATION: u8 = 9;
 const END_HEADERS: u8 = 4;
 const PADDED: u8 = 8;
@@ -61,6 +62,8 @@ pub(crate) struct Intake {
     left_of_block: usize,
     /// Whether the end of the current frame ends a header block.
     ends_block: bool,
+    /// No peer may push, but `h2` says so only at the end of the block.
+    has_pushed: bool,
 }
 
 impl Intake {
@@ -91,7 +94,7 @@ impl Intake {
             buffer.put_slice(&unread.split_to(admitted));
             self.unread = unread;
         }
-        Poll::Ready(Ok(()))
+        Poll::Ready(if self.has_pushed { Err(io::ErrorKind::InvalidData.into()) } else { Ok(()) })
     }
 
     /// Scans the peer's next bytes. Returns how many of them `h2` may have now.
@@ -143,6 +146,7 @@ impl Intake {
                 self.left_of_block = self.left.saturating_sub(padding.into());
                 self.ends_block = flags & END_HEADERS != 0;
             }
+            PUSH_PROMISE => self.has_pushed |= flags & END_HEADERS == 0,
             _ => {}
         }
         self.filled = 0;

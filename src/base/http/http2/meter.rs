@@ -6,7 +6,7 @@ use std::rc::Rc;
 use crate::memory::{Account, Holder};
 
 /// The memory of a stream or a frame in the tables of `h2`, in bytes. The tables never shrink.
-const SLOT: usize = 768;
+const SLOT: usize = 1024;
 
 /// The memory that a connection or a stream holds beyond its fixed cost.
 pub(crate) struct Meter {

@@ -8,7 +8,7 @@ mod meter;
 mod outlet;
 
 pub(crate) use fields::{from_map, memory_of, to_map, trimmed};
-pub(crate) use inbox::{Arrived, Copying, Inbox, Trailers, body_error};
+pub(crate) use inbox::{Arrived, Copying, Discarding, Inbox, Trailers, body_error};
 pub(crate) use intake::{FrameCount, Intake};
 pub(crate) use meter::{Meter, Metered};
 pub(crate) use outlet::{MAX_PIECE, Outlet, Piece};

@@ -67,12 +67,12 @@ impl Receiving {
                 self.complete(trailers, kind);
                 Body::Whole(bytes)
             }
-            Some(Arrived::Partly(inbox, copying)) if let Some(call) = self.grpc.clone() => {
-                spawn_local(copying);
+            Some(Arrived::Partly(inbox)) if let Some(call) = self.grpc.clone() => {
+                spawn_local(inbox.copying());
                 Body::Stream { length: None, bytes: self.messages(inbox, call, kind()) }
             }
-            Some(Arrived::Partly(inbox, copying)) => {
-                spawn_local(copying);
+            Some(Arrived::Partly(inbox)) => {
+                spawn_local(inbox.copying());
                 let length = headers.last(Known::ContentLength).and_then(FieldValue::number);
                 // As in HTTP/1.1, a short body is read before the caller gets a status.
                 let length = length.filter(|it| *it > READ_AT_ONCE || !terms.exchange.is_buffered);

@@ -12,12 +12,14 @@ use http_for_h2::{Request, Response};
 
 use super::channel::Channel;
 use crate::event_loop::OwnedTask;
-use crate::http2::{MAX_PIECE, Meter, Outlet, Piece};
+use crate::http2::{MAX_PIECE, Meter, Metered, Outlet, Piece};
 use crate::memory::{Account, Holder, MAX_INCLUDED, poll_released};
 use crate::{Body, BodyError, ByteStream, grpc};
 
 /// Maximum length of the start of a streamed body that is kept for another attempt, in bytes.
 const MAX_KEPT: usize = 128 * 1024;
+/// The memory of a connection, in bytes.
+const CONNECTION: usize = 40 << 10;
 
 /// Why a stream has no response.
 pub(in crate::client) enum Broken {
@@ -135,6 +137,8 @@ pub(in crate::client) struct Stream {
     /// Set while the request is being sent.
     outlet: Option<Outlet>,
     uploading: Option<OwnedTask>,
+    /// Uploads that wait can each get a connection, so a connection is charged to its first one.
+    _connection: Option<Metered>,
     pub(in crate::client) has_ended: bool,
 }
 
@@ -147,6 +151,7 @@ impl Stream {
         // A sender refuses a request while its previous one waits to be opened, but a clone does not.
         let started = channel.sender.borrow().clone().send_request(head, upload.is_sent());
         let (response, stream) = started.map_err(Broken::Unprocessed)?;
+        let is_first_upload = channel.streams.get() == 0 && upload.source.is_some();
         channel.streams.update(|count| count + 1);
         let outlet = (!upload.is_sent()).then(|| Outlet::new(stream));
         Ok(Self {
@@ -154,6 +159,7 @@ impl Stream {
             response,
             outlet,
             uploading: None,
+            _connection: is_first_upload.then(|| upload.meter.take(CONNECTION)).flatten(),
             has_ended: false,
         })
     }

@@ -2,8 +2,10 @@
 //!
 //! h2 flushes after each DATA frame, which would cost a TLS record and a system call per response.
 
+use std::cell::Cell;
 use std::io::{self, IoSlice};
 use std::pin::Pin;
+use std::rc::Rc;
 use std::task::{Context, Poll, ready};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -21,23 +23,28 @@ pub(super) struct Coalesced<S> {
     stream: Batched<S>,
     intake: Intake,
     charge: Metered,
-    is_blocked: bool,
+    is_blocked: Rc<Cell<bool>>,
 }
 
 impl<S: Transport> Coalesced<S> {
-    pub(super) fn new(stream: S, intake: Intake, charge: Metered) -> Self {
-        Self { stream: Batched::new(stream), intake, charge, is_blocked: false }
+    pub(super) fn new(
+        stream: S,
+        intake: Intake,
+        charge: Metered,
+        is_blocked: Rc<Cell<bool>>,
+    ) -> Self {
+        Self { stream: Batched::new(stream), intake, charge, is_blocked }
     }
 
-    fn charged<T>(&mut self, written: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
-        if std::mem::replace(&mut self.is_blocked, written.is_pending()) != self.is_blocked {
+    fn charged<T>(&self, written: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
+        if self.is_blocked.replace(written.is_pending()) != written.is_pending() {
             self.charge()?;
         }
         written
     }
 
     fn charge(&self) -> io::Result<()> {
-        let held = self.intake.decoder.bytes() + if self.is_blocked { BLOCKED } else { 0 };
+        let held = self.intake.decoder.bytes() + if self.is_blocked.get() { BLOCKED } else { 0 };
         if self.charge.set(held) { Ok(()) } else { Err(no_memory()) }
     }
 }
@@ -105,7 +112,7 @@ mod tests {
             outbox::start_sender();
             let (near, mut far) = duplex(1000);
             let charge = Meter::new(Default::default(), 0).take(0).unwrap();
-            let mut stream = Coalesced::new(near, Intake::default(), charge);
+            let mut stream = Coalesced::new(near, Intake::default(), charge, Rc::default());
             let sent = Vec::from_iter(0..=u8::MAX).repeat(400);
             stream.write_all(b"first").await.unwrap();
             stream.flush().await.unwrap();

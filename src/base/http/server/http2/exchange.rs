@@ -1,6 +1,7 @@
 //! Takes one stream from its request to the end of its response.
 
 use std::cell::{Cell, RefCell};
+use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::pin::pin;
 use std::rc::{Rc, Weak};
@@ -10,13 +11,13 @@ use std::time::UNIX_EPOCH;
 use futures_util::StreamExt;
 use futures_util::future::{Either, select};
 use futures_util::stream::FuturesUnordered;
-use h2::RecvStream;
 use h2::server::SendResponse;
+use h2::{Reason, RecvStream};
 use http_for_h2::{self as http2, HeaderValue};
 
 use super::running::Running;
-use super::{body, request, response};
-use crate::http2::{Arrived, Copying, Inbox, Meter, Metered, Piece, Trailers};
+use super::{MAX_STREAMS, body, request, response};
+use crate::http2::{Arrived, Copying, Discarding, Inbox, Meter, Metered, Piece, Trailers};
 use crate::memory::{self, MAX_INCLUDED};
 use crate::server::charges;
 use crate::server::service::{Answer, Client, Received, Service, bad_request};
@@ -25,7 +26,9 @@ use crate::{Body, FieldValue, Known, Presence, Reply, grpc};
 use turnpike_observe::clock::Clock;
 
 /// The bytes that the connection's own charge includes: a short request with its response.
-const ALLOWANCE: usize = 24 << 10;
+const ALLOWANCE: usize = 16 << 10;
+/// Length from which a response's head needs a charge of its own, in bytes.
+const LONG_HEAD: usize = 1024;
 
 /// The state that the requests of a connection share.
 pub(super) struct Exchange<A> {
@@ -33,6 +36,10 @@ pub(super) struct Exchange<A> {
     pub(super) running: Rc<Running>,
     pub(super) meter: Rc<Meter>,
     inboxes: RefCell<FuturesUnordered<Copying>>,
+    /// The charges for long heads of responses, which may wait in h2 after their tasks have ended.
+    unsent_heads: RefCell<VecDeque<Metered>>,
+    /// Whether frames wait for the client to read.
+    pub(super) is_blocked: Rc<Cell<bool>>,
     client: Client,
     timeouts: Timeouts,
     clock: Clock,
@@ -48,6 +55,7 @@ pub(super) struct Opened {
     call: Option<Rc<grpc::Call>>,
     meter: Rc<Meter>,
     _charges: Option<RequestCharges>,
+    _discarding: Option<Discarding>,
 }
 
 /// The charges that last until a request's response is sent.
@@ -64,6 +72,8 @@ impl<A: Service> Exchange<A> {
             running: Rc::default(),
             meter,
             inboxes: RefCell::default(),
+            unsent_heads: RefCell::default(),
+            is_blocked: Rc::default(),
             client,
             timeouts,
             clock,
@@ -75,61 +85,65 @@ impl<A: Service> Exchange<A> {
     pub(super) fn open(&self, request: http2::Request<RecvStream>) -> Opened {
         let (head, body) = request.into_parts();
         let is_head = head.method == http2::Method::HEAD;
-        let mut meter = Rc::clone(&self.meter);
-        let Some(mut request) = request::read(&head) else {
-            return Opened {
-                request: Err(bad_request()),
-                is_head,
-                call: None,
-                meter,
-                _charges: None,
-            };
-        };
+        let request = request::read(&head);
         // The requests of a trusted proxy count for the callers that it names.
-        if let Some(holder) =
-            self.client.named_holder(&request.headers).filter(|it| *it != meter.holder)
-        {
-            meter = Meter::new(holder, 0);
-        }
-        let is_call =
-            head.method == http2::Method::POST && grpc::has_content_type(&request.headers);
-        let call = is_call.then(Rc::default);
-        let charges = meter.take(request::memory_of(&head));
-        let charges = charges.and_then(|it| self.receive(&mut request, body, &call, &meter, it));
-        let request = match charges {
-            Some(_) => Ok(request),
-            None => Err(self.service.reject_for_memory(request, &self.client)),
+        let meter = match request.as_ref().and_then(|it| self.client.named_holder(&it.headers)) {
+            Some(holder) if holder != self.meter.holder => Meter::new(holder, 0),
+            _ => Rc::clone(&self.meter),
         };
-        Opened { request, is_head, call, meter, _charges: charges }
+        // Even a body that nobody reads needs an inbox. HTTP/1.1 drops trailers too.
+        let body =
+            (!body.is_end_stream()).then(|| Inbox::open(body, meter.holder, Trailers::Dropped));
+        let mut discarding = None;
+        if let Some(Arrived::Partly(inbox)) = &body {
+            self.inboxes.borrow().push(inbox.copying());
+            discarding = Some(inbox.discarding());
+        }
+        let is_call = head.method == http2::Method::POST
+            && request.as_ref().is_some_and(|it| grpc::has_content_type(&it.headers));
+        let call = is_call.then(Rc::default);
+        let mut charges = None;
+        let request = request.ok_or_else(bad_request).and_then(|mut request| {
+            let charge = meter.take(request::memory_of(&head));
+            charges = charge.and_then(|it| self.receive(&mut request, body, &call, &meter, it));
+            match charges {
+                Some(_) => Ok(request),
+                None => Err(self.service.reject_for_memory(request, &self.client)),
+            }
+        });
+        Opened { request, is_head, call, meter, _charges: charges, _discarding: discarding }
     }
 
     /// Gives a request its body. Returns `None` if there is no room for the body.
     fn receive(
         &self,
         request: &mut Received,
-        stream: RecvStream,
+        body: Option<Arrived>,
         call: &Option<Rc<grpc::Call>>,
         meter: &Rc<Meter>,
         head: Metered,
     ) -> Option<RequestCharges> {
         let length = request.headers.last(Known::ContentLength).and_then(FieldValue::number);
-        let has_body = length != Some(0) && !stream.is_end_stream();
         let mut handed_out = None;
-        // HTTP/1.1 drops trailers too.
-        request.body = match has_body.then(|| Inbox::open(stream, meter.holder, Trailers::Dropped))
-        {
+        request.body = match body.filter(|_| length != Some(0)) {
             None => Body::Empty,
             Some(Arrived::Whole(bytes, _)) if bytes.len() <= MAX_INCLUDED => {
                 head.set(head.bytes() + bytes.len()).then_some(Body::Whole(bytes))?
             }
             Some(Arrived::Whole(bytes, _)) => Body::Whole(memory::keep(meter.holder, bytes)?),
-            Some(Arrived::Partly(inbox, copying)) => {
+            Some(Arrived::Partly(inbox)) => {
                 let charge = Rc::clone(handed_out.insert(Rc::new(meter.take(0)?)));
-                self.inboxes.borrow().push(copying);
                 body::of(inbox, length, call.clone(), self.timeouts.read, charge)
             }
         };
         Some(RequestCharges { _head: head, _handed_out: handed_out })
+    }
+
+    /// Notes that h2 has written all that the client takes.
+    pub(super) fn note_written(&self) {
+        if !self.is_blocked.get() {
+            self.unsent_heads.borrow_mut().clear();
+        }
     }
 
     /// Copies the frames that have arrived into their inboxes. Ready if no body is arriving.
@@ -162,6 +176,14 @@ impl<A: Service> Exchange<A> {
         let call = opened.call.as_deref();
         if let Some(call) = call.filter(|_| reply.status.as_u16() >= 400) {
             give_status(call, &mut reply);
+        }
+        if let length @ LONG_HEAD.. = reply.headers.lines().len() {
+            let Some(charge) = opened.meter.take(length) else {
+                return respond.send_reset(Reason::INTERNAL_ERROR);
+            };
+            let mut heads = self.unsent_heads.borrow_mut();
+            heads.push_front(charge);
+            heads.truncate(MAX_STREAMS as usize);
         }
         let response = response::split(reply, opened.is_head, self.date());
         if let Err(reason) =

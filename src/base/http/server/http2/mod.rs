@@ -78,7 +78,7 @@ where
         let Some(charge) = exchange.meter.take(0) else { return };
         let intake = Intake::of_server(unread.into());
         let frames = intake.frames.clone();
-        let stream = Coalesced::new(stream, intake, charge);
+        let stream = Coalesced::new(stream, intake, charge, Rc::clone(&exchange.is_blocked));
         let opened = tokio::select! {
             biased;
             opened = Box::pin(builder().handshake(stream)) => opened,
@@ -112,6 +112,7 @@ fn poll<S: AsyncRead + Transport>(
 ) -> Poll<()> {
     frames.reset();
     let polled = poll_requests(connection, exchange, task);
+    exchange.note_written();
     let _ = exchange.poll_inboxes(task);
     polled
 }

@@ -15,7 +15,9 @@ const REQUEST: usize = 10 << 10;
 /// The memory of a request without its body, in bytes.
 pub(super) fn memory_of(head: &Parts) -> usize {
     let target = head.uri.path_and_query().map_or(0, |it| it.as_str().len());
-    REQUEST + HEAD_COPIES * (crate::http2::memory_of(&head.headers) + target)
+    // The host is kept both as a field and by itself.
+    let host = 2 * head.uri.authority().map_or(0, |it| it.as_str().len());
+    REQUEST + crate::http2::memory_of(&head.headers) + HEAD_COPIES * (target + host)
 }
 
 /// Returns the request without its body: the target is a path, and the host is a header field.

@@ -19,8 +19,8 @@ use crate::memory::Pace;
 use crate::server::charges;
 use crate::{Body, BodyError, ByteStream, Known, Reply, grpc};
 
-/// Length of a response that needs no charge of its own, in bytes.
-const SHORT: usize = 128;
+/// Length of a response that is sent even if the budget is full, such as a rejection, in bytes.
+const SHORT: usize = 512;
 /// Length of a large body's end that is copied, in bytes. It exceeds what h2 may still have to send
 /// when the response's task ends, after which nothing would make a slow client give way.
 const TAIL: usize = 3 * MAX_PIECE;
@@ -129,14 +129,12 @@ impl Sender<'_> {
     async fn send(&mut self, bytes: Bytes, is_last: bool) -> Result<(), Reason> {
         let mut rest = charges::piece(bytes, self.meter.holder).map_err(failed)?;
         let size = rest.len();
-        // A short one, such as a rejection, fits into the charge for its stream.
         let trailers = self.call.and_then(|call| call.trailers.borrow().as_ref().map(memory_of));
-        let charge = if is_last && size <= SHORT {
-            None
-        } else {
-            let charge = self.meter.take(size.min(charges::IN_TRANSIT) + trailers.unwrap_or(0));
-            Some(Rc::new(charge.ok_or(Reason::INTERNAL_ERROR)?))
-        };
+        let held = size.min(charges::IN_TRANSIT) + trailers.unwrap_or(0);
+        let charge = self.meter.take(held).map(Rc::new);
+        if charge.is_none() && (!is_last || size > SHORT) {
+            return Err(Reason::INTERNAL_ERROR);
+        }
         loop {
             let mut bytes = rest.split_to(rest.len().min(MAX_PIECE));
             if size > charges::IN_TRANSIT && rest.len() < TAIL {
