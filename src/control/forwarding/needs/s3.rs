@@ -7,6 +7,7 @@ use crate::upload_form::{Form, boundary};
 use turnpike_assets::s3::{self, Address};
 use turnpike_aws::protocol::xml::{self, Element};
 use turnpike_control::wire::{Call, Error};
+use turnpike_mapping::query::Query;
 
 /// Maximum length of a bucket's name, in bytes: the limit of S3's oldest buckets.
 const MAX_BUCKET: usize = 255;
@@ -16,8 +17,13 @@ pub(super) fn operation(call: &Call) -> Option<(&'static str, &'static str)> {
     if boundary(call).is_some() {
         return Some(("PostObject", "PutObject"));
     }
-    // An emulator may ignore an empty parameter, and then act on the object itself.
-    if ["uploadId", "versionId"].iter().any(|it| call.parameters(it).iter().any(String::is_empty)) {
+    // An emulator may ignore an empty parameter, or one whose name only spells a path of the table,
+    // and then act on the object itself.
+    let misleads = |(name, value): (&str, &str)| {
+        name.contains(['&', ' '])
+            || (value.is_empty() && matches!(name, "partNumber" | "uploadId" | "versionId"))
+    };
+    if Query::parse(&call.query).iter().any(misleads) {
         return None;
     }
     let table = table::of("s3");
