@@ -162,6 +162,9 @@ def test_no_caller_gets_the_cookie_of_another(cache, path, reply, second, calls)
         ("/own", {"Cache-Control": "private"}, "Cookie", 4, 4),
         ("/proxy", {":status": 401}, "Authorization", 4, 4),
         ("/plain", {":status": 401}, "Authorization", 4, 4),
+        ("/proxy", {":status": 422}, "X-Other", 4, 4),
+        ("/proxy", {":status": 302}, "Cookie", 1, 4),
+        ("/plain", {":status": 503}, "X-Other", 1, 4),
         ("/proxy", {":status": 503}, "X-Other", 1, 4),
         ("/proxy", {"Cache-Control": "no-store"}, "X-Other", 1, 4),
         ("/proxy", {"Cache-Control": "max-age=60", "Age": "60"}, "X-Other", 1, 4),
@@ -172,6 +175,13 @@ def test_the_calls_that_two_callers_cause(cache, path, reply, header, earlier, n
     for value in "äöäö":
         get({header: value})
     assert cache.calls == (newest if cache.is_new else earlier)
+
+
+def test_a_similar_header_name_selects_its_own_variant(cache):
+    get = cache.resource({"Vary": "X-User"})
+    for headers in [{"X_User": "eve"}, {}, {"X-User": "eve"}, {"x-user": "eve"}]:
+        get(headers)
+    assert cache.calls == 3
 
 
 def test_combined_misses_get_their_own_variants(cache, origin):

@@ -211,12 +211,15 @@ fn lifetime(reply: &Reply, policy: &CachePolicy, outcome: &Outcome) -> Option<Du
     // A rollout does not see hits, so it would not notice that callers keep getting the failure.
     let is_canary_error = reply.status.as_u16() >= 400
         && matches!(trial::measuring(context), Some((_, Side::Canary)));
-    // A default integration response passes the backend's 401 on as 200.
-    let hides_rejection = outcome.integration_status.is_some_and(storage::is_about_the_caller)
-        && !outcome.has_matched_pattern;
+    // A default integration response passes the backend's error on as 200.
+    let hides_error = !outcome.has_matched_pattern
+        && outcome.integration_status.is_some_and(|status| {
+            storage::is_about_the_caller(status)
+                || (rules.obeys_directives && status.is_server_error() && status != reply.status)
+        });
     let is_declined =
         rules.obeys_directives && context.head().headers.lists(Known::CacheControl, "no-store");
-    if is_canary_error || hides_rejection || is_declined || context.forwarded_grpc().is_some() {
+    if is_canary_error || hides_error || is_declined || context.forwarded_grpc().is_some() {
         return None;
     }
     rules.lifetime(reply.status, &reply.headers)

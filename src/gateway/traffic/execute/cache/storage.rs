@@ -7,8 +7,11 @@ use http::StatusCode;
 use turnpike_http::{FieldValue, Headers, Known};
 
 /// Errors about the caller or about the form of its request. Other callers would not get them.
-const ABOUT_THE_CALLER: [u16; 16] =
-    [400, 401, 402, 403, 406, 407, 408, 411, 413, 414, 415, 421, 428, 429, 431, 511];
+const ABOUT_THE_CALLER: [u16; 18] =
+    [400, 401, 402, 403, 406, 407, 408, 411, 413, 414, 415, 421, 422, 428, 429, 431, 451, 511];
+/// The statuses besides 2xx that need no stated lifetime: those of RFC 9110, 15.1, and those that are
+/// reused only for the same preconditions.
+const CACHED_BY_DEFAULT: [u16; 10] = [300, 301, 304, 308, 404, 405, 410, 412, 416, 501];
 /// Cookies that a load balancer or a CDN adds to every response. The body does not depend on them.
 const BALANCER_COOKIES: [&str; 7] =
     ["AWSALB", "AWSALBCORS", "AWSALBTG", "AWSALBTGCORS", "AWSELB", "AWSELBCORS", "__cf_bm"];
@@ -52,7 +55,8 @@ impl StorageRules {
             Some(stated) => {
                 Some(stated.saturating_sub(age(headers)).min(self.ttl)).filter(|it| !it.is_zero())
             }
-            None => (!status.is_server_error()).then_some(self.ttl),
+            None => (status.is_success() || CACHED_BY_DEFAULT.contains(&status.as_u16()))
+                .then_some(self.ttl),
         }
     }
 

@@ -3,6 +3,7 @@
 //! The first response for a key is stored under that key, with the request values that selected it.
 //! A request with other values uses a key that also contains them.
 
+use std::fmt::Write;
 use std::sync::Arc;
 
 use http::{Method, StatusCode};
@@ -36,8 +37,15 @@ fn values(sources: &[Source], context: &Context) -> impl Iterator<Item = String>
     let others = Sources::new(context);
     sources.iter().map(move |source| match source {
         Source::Header(name) | Source::HeaderAll(name) => {
-            let lines = context.head().headers.all(name);
-            lines.map(|line| line.as_bytes().escape_ascii().to_string() + "\n").collect()
+            // Some backends read `X_User` as `X-User` and others ignore it, so it differs from both.
+            let lines = context.head().headers.iter().filter(|(sent, _)| sent.resembles(name));
+            lines.fold(String::new(), |mut all, (sent, line)| {
+                if !sent.is(name) {
+                    let _ = write!(all, "{sent}\t");
+                }
+                let _ = writeln!(all, "{}", line.as_bytes().escape_ascii());
+                all
+            })
         }
         Source::Query(name) | Source::QueryAll(name) => {
             others.query().all(name).map(|it| it.escape_default().to_string() + "\n").collect()
