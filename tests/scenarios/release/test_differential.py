@@ -42,11 +42,13 @@ def flattened(value: object, name: str = "") -> Iterator[tuple[str, str]]:
 def observe(node: Node, origins: list[Origin], api: str, request: Request) -> dict[str, str]:
     """What the caller and the backends see of one request."""
     headers = {name: it.replace("$key", key_of(api)) for name, it in request.headers.items()}
-    if request.is_signed:
+    if request.credential == "iam":
         url = f"http://{host(api)}{request.target}"
         headers |= sign(url, method=request.verb, body=request.body)[1]
     response = send(node, api, f"{request.verb} {request.target}", headers, request.body)
-    calls = [origin.seen.pop() for origin in origins for _ in range(len(origin.seen))]
+    calls = [it | {"number": number} for number, origin in enumerate(origins) for it in origin.seen]
+    for origin in origins:
+        origin.seen.clear()
     body, fields = response.body, joined(response.headers)
     if body.startswith(b"\x1f\x8b"):
         # The compressed bytes depend on the library's version.
@@ -69,6 +71,8 @@ def differences(old: dict[str, str], new: dict[str, str]) -> list[dict[str, str]
 
 def circumstances(api: GeneratedApi, request: Request, seen: dict[str, str]) -> dict[str, str]:
     """The facts that an entry of the list can require."""
+    called = re.match(r"\w+ \d+(/(?!2015-03-31)[^?]*)", seen.get("backend.target", ""))
+    is_exposed = bool(called) and api.exposes(request, int(seen["backend.number"]), called[1])
     settings = ("seed", "kind", "cache", "compression", "cors", "rule", "grant", "denial")
     return {name: str(getattr(api, name)) for name in settings} | {
         "routes": ", ".join(map(str, api.routes)),
@@ -77,6 +81,9 @@ def circumstances(api: GeneratedApi, request: Request, seen: dict[str, str]) -> 
         "earlier": str(request.earlier),
         "reply": request.headers["X-Reply"],
         "status": seen["status"],
+        "exposed": str(is_exposed),
+        # Only integrations without a proxy drop the backend's tag.
+        "mapped": str("headers.etag" not in seen),
         "vary": seen.get("headers.vary", "absent"),
         "called": seen.get("backend.target", "nothing"),
     }

@@ -5,6 +5,7 @@ import gzip
 import json
 import random
 import re
+import urllib.parse
 from collections.abc import Iterator
 
 import acl_rules
@@ -94,7 +95,8 @@ class Request:
     target: str
     headers: dict[str, str]
     body: bytes | None
-    is_signed: bool
+    #: The kind of protection that the caller can pass.
+    credential: str
     #: The headers of the earlier requests for the same cache entry.
     earlier: list[dict[str, str]]
 
@@ -134,6 +136,22 @@ class GeneratedApi:
             pick(TEMPLATES),
         )
 
+    def exposes(self, request: Request, backend: int, path: str) -> bool:
+        """Whether a lenient backend gives a path to a handler whose credential is missing."""
+        read = re.sub(";[^/]*", "", urllib.parse.unquote(path)).lower().rstrip("/")
+        verbs = ("ANY", request.verb.replace("HEAD", "GET"))
+        pattern = lambda it: re.sub(
+            r"{\w+}", "[^/]+", re.sub(r"{proxy\+}|\$default", ".+", it.path)
+        )
+        routes = [it for it in self.routes if it.verb in verbs and re.fullmatch(pattern(it), read)]
+        # Words sort before variables, so the first route is the most specific one.
+        routes.sort(key=lambda it: it.path.replace("$", "~"))
+        return not path.startswith("/search") and any(
+            (it.integration, it.backend) == ("proxy", backend)
+            and it.protection not in ("open", request.credential)
+            for it in routes[:1]
+        )
+
     def visit(self, number: int) -> Iterator[Request]:
         """Requests for one URL. `v` is in the cache key, so visits do not affect each other."""
         pick, route = self.dice.choice, self.dice.choice(self.routes)
@@ -158,7 +176,7 @@ class GeneratedApi:
         target = f"/{STAGE}{path}?v={number}{query}"
         own = [pick(HEADERS) for _ in range(2 if self.cache and verb == "GET" else 1)]
         for at, headers in enumerate(own):
-            yield Request(verb, target, common | headers, body, credential == "iam", own[:at])
+            yield Request(verb, target, common | headers, body, credential, own[:at])
 
 
 def key_of(api: str) -> str:
@@ -231,6 +249,8 @@ class Deployer:
         place = "path" if route.integration == "proxy" else "querystring"
         mappings = {f"{place}.{it}": f"method.request.path.{it}" for it in route.parameters}
         mappings |= {f"header.{it}": "'acme'" for it in route.mapped}
+        forwarded = ["X-Reply", "Accept-Encoding"] if route.integration == "template" else []
+        mappings |= {f"header.{it}": f"method.request.header.{it}" for it in forwarded}
         call = {
             "httpMethod": route.verb,
             "uri": route.url(self.backends),
@@ -250,6 +270,7 @@ class Deployer:
         method = {
             "parameters": [
                 parameter("query", "v"),
+                *(parameter("header", it) for it in forwarded),
                 *(parameter("path", it) for it in route.parameters),
             ],
             "responses": {"200": {"description": ""}},
