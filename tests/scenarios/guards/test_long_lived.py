@@ -44,7 +44,7 @@ class Customer:
         for route, origin in {
             "$default": pool.url,
             "GET /socket": f"http://{echo}",
-            "GET /stream": f"http://127.0.0.1:{self.listener.getsockname()[1]}",
+            "ANY /stream": f"http://127.0.0.1:{self.listener.getsockname()[1]}",
         }.items():
             self.api.route(route, url(origin), **KEYED)
         self.api.tag_stage({"websocket-passthrough": "on"})
@@ -56,6 +56,7 @@ class Customer:
         self.headers = {"x-api-key": value}
         self.open_calls()
         self.streams = {kind: self.stream(head) for kind, head in HEADS.items()}
+        self.upload = self.post(200_000)
         fields = connection_fields("dGhlIHNhbXBsZSBub25jZQ==") | self.headers
         path = f"/_aws/execute-api/{self.api.id}/socket"
         self.tunnel = stack.enter_context(Client(node.address("gateway"), path, fields))
@@ -65,7 +66,7 @@ class Customer:
     def open_calls(self):
         self.stub = Stub(self.node.address("gateway"), self.api.host)
         self.stack.callback(self.stub.channel.close)
-        options = {"metadata": [*self.headers.items()], "timeout": 120}
+        options = {"metadata": [*self.headers.items()], "timeout": 600}
         self.outbox, silent = queue.Queue(), queue.Queue()
         self.stack.callback(lambda: [it.put(None) for it in (self.outbox, silent)])
         self.calls = {
@@ -86,6 +87,14 @@ class Customer:
         response = caller.getresponse()
         assert (response.status, response.read(1)) == (200, b"a")
         return types.SimpleNamespace(response=response, backend=backend)
+
+    def post(self, length):
+        """Sends 100,000 bytes of a body of this length."""
+        caller = http.client.HTTPConnection(self.node.address("gateway"), timeout=WAIT)
+        self.stack.callback(caller.close)
+        headers = self.headers | {"Content-Length": length}
+        caller.request("POST", f"/_aws/execute-api/{self.api.id}/stream", bytes(100_000), headers)
+        return caller, self.stack.enter_context(self.listener.accept()[0])
 
     def works(self):
         self.outbox.put(b"ping")
@@ -108,6 +117,7 @@ class Customer:
                 stream.response.read()
         assert [status(list, self.calls[kind]) for kind in ("subscription", "chat")] == [code] * 2
         assert status(self.calls["upload"].result) == code
+        assert self.upload[0].getresponse().status in (403, 408)
         assert self.tunnel.exactly(len(GOING_AWAY)) == GOING_AWAY
         assert self.member.closed() == 1008
 
@@ -174,6 +184,16 @@ def customers(node):
 def test_all_exchanges_end_with_their_access_and_no_others(customers, cause):
     customers[cause].check_ended("UNAUTHENTICATED" if cause in REVOCATIONS else "UNAVAILABLE")
     assert customers["bystander"].works()
+
+
+def test_a_complete_upload_gets_its_response_after_its_key_is_revoked(node):
+    with contextlib.ExitStack() as stack, node_server("ws") as echo:
+        customer = Customer(node, stack, echo.address)
+        caller, backend = customer.post(100_000)
+        customer.enable("false")
+        customer.check_ended("UNAUTHENTICATED")
+        backend.sendall(b"HTTP/1.1 204 No Content\r\n\r\n")
+        assert caller.getresponse().status == 204
 
 
 def member(node, routes, **plan):

@@ -1,24 +1,52 @@
 //! Ends a request when the worker's watchlist says so.
 
+use std::cell::Cell;
 use std::future::poll_fn;
+use std::mem;
 use std::pin::pin;
-use std::task::Poll;
+use std::rc::Rc;
+use std::task::{Poll, ready};
 
+use futures_util::stream;
 use http::StatusCode;
 
 use super::access::api_key;
 use super::state::{Admitted, Context, Cutoff, Outcome, Watch};
 use super::{Execute, perform};
 use crate::message::Refusal;
-use turnpike_http::Reply;
 use turnpike_http::grpc::Code;
+use turnpike_http::{Body, Reply, observe_lengths};
 use turnpike_model::connection::STREAM_LIFETIME_TAG;
 
 /// Whether a request may last long before its response begins.
 #[inline]
 pub(super) fn is_possible(admitted: &Admitted, outcome: &Outcome) -> bool {
-    (outcome.context().grpc.is_some() || admitted.0.method.integration.streams())
-        && !outcome.is_copy
+    let is_upload = matches!(admitted.0.request.body, Body::Stream { .. });
+    (is_upload || is_stream(admitted, outcome)) && !outcome.is_copy
+}
+
+#[inline]
+fn is_stream(admitted: &Admitted, outcome: &Outcome) -> bool {
+    outcome.context().grpc.is_some() || admitted.0.method.integration.streams()
+}
+
+/// Returns a flag that is set when the whole body has been read.
+fn observe_end(body: &mut Body) -> Rc<Cell<bool>> {
+    let has_ended = Rc::new(Cell::new(false));
+    if let Body::Stream { length, bytes } = body {
+        let (flag, mut left) = (Rc::clone(&has_ended), length.unwrap_or(u64::MAX));
+        *bytes = observe_lengths(mem::replace(bytes, Box::pin(stream::empty())), |mut bytes| {
+            Box::pin(stream::poll_fn(move |task| {
+                let next = ready!(bytes.as_mut().poll_next(task));
+                if let Some(Ok(piece)) = &next {
+                    left = left.saturating_sub(piece.len() as u64);
+                }
+                flag.set(next.is_none() || left == 0);
+                Poll::Ready(next)
+            }))
+        });
+    }
+    has_ended
 }
 
 impl Execute {
@@ -27,26 +55,35 @@ impl Execute {
         outcome.watch.take().unwrap_or_else(|| {
             let context = outcome.context();
             let stage = context.stage().map(|stage| self.directory.slot(&stage.api, &stage.name));
-            self.watchlist.add(stage.unwrap_or_default(), context.key.clone(), outcome.started)
+            self.watchlist.add(
+                stage.unwrap_or_default(),
+                context.key.clone(),
+                None,
+                outcome.started,
+            )
         })
     }
 
     /// Runs the phases after access control, unless the request has to end first.
     pub(super) async fn perform_watched(
         &self,
-        admitted: Admitted,
+        mut admitted: Admitted,
         outcome: &mut Outcome,
     ) -> Result<Reply, Refusal> {
         let watch = self.watch(outcome);
+        // A complete upload is an ordinary request, whose outcome the caller has to learn.
+        let upload =
+            (!is_stream(&admitted, outcome)).then(|| observe_end(&mut admitted.0.request.body));
+        let is_complete = || upload.as_deref().is_some_and(Cell::get);
         let result = {
             let mut work = pin!(perform(admitted, &self.backends, outcome));
             poll_fn(|task| match watch.poll(task) {
-                Poll::Ready(cutoff) => Poll::Ready(Err(cutoff)),
-                Poll::Pending => work.as_mut().poll(task).map(Ok),
+                Poll::Ready(cutoff) if !is_complete() => Poll::Ready(Err(cutoff)),
+                _ => work.as_mut().poll(task).map(Ok),
             })
             .await
         };
-        outcome.watch = Some(watch);
+        outcome.watch = (!is_complete()).then_some(watch);
         result.map_err(|cutoff| reject(cutoff, outcome.context()))?
     }
 }

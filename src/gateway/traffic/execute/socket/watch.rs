@@ -6,7 +6,6 @@ use tokio::time::Instant;
 
 use crate::execute::Execute;
 use crate::execute::state::{Connection, Cutoff, ResumeRecord, Watch};
-use crate::stage::{CONNECT, Routes};
 use crate::usage::KeyAccess;
 
 impl Execute {
@@ -19,16 +18,9 @@ impl Execute {
     /// Watches the socket of a resumable connection. It depends on its key if connecting or joining
     /// a group requires one.
     pub(crate) fn watch_socket(&self, connection: &Connection, record: &ResumeRecord) -> Watch {
-        let requires_key = |routes: &Routes| {
-            let guards = [routes.of_connection(CONNECT), routes.of_groups()];
-            guards.into_iter().flatten().any(|route| route.method.api_key_required)
-        };
         let stage = self.directory.find(connection.api.as_str(), connection.stage.as_str());
-        let needs_key = stage.as_ref().is_some_and(|stage| {
-            let deployed = stage.deployed(stage.side_of_connection(&connection.id));
-            deployed.routes.as_ref().is_some_and(requires_key)
-        });
-        let watch = self.watch_connection(connection, connection.key.clone().filter(|_| needs_key));
+        let needs_key = stage.as_ref().is_some_and(|stage| stage.has_keyed_groups(&connection.id));
+        let watch = self.watch_connection(connection, connection.key.clone());
         // A client could otherwise avoid all reviews by resuming often.
         if needs_key && record.key.is_some() && connection.key.is_none() {
             watch.end(Cutoff::Revocation);
@@ -43,6 +35,6 @@ impl Execute {
     fn watch_connection(&self, connection: &Connection, key: Option<Arc<KeyAccess>>) -> Watch {
         let (now, age) = (Instant::now(), self.now().saturating_sub(connection.connected_at));
         let stage = self.directory.slot(&connection.api, &connection.stage);
-        self.watchlist.add(stage, key, now.checked_sub(age).unwrap_or(now))
+        self.watchlist.add(stage, key, Some(connection.id), now.checked_sub(age).unwrap_or(now))
     }
 }

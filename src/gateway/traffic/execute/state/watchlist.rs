@@ -16,12 +16,15 @@ use tokio::time::{Instant, sleep};
 use crate::stage::Slot;
 use crate::usage::{KeyAccess, KeyCache};
 use turnpike_http::ByteStream;
+use turnpike_model::connection::ConnectionId;
 
 /// Time between two reviews.
 const INTERVAL: Duration = Duration::from_secs(1);
 /// Number of consecutive reviews that must find a key invalid. Moving a key to another plan takes
 /// two calls, between which it has no access.
 const STRIKES: u8 = 3;
+// The manual promises five seconds, which include replication and a tunnel's time to close.
+const _: () = assert!(INTERVAL.as_millis() * STRIKES as u128 <= 3000);
 /// Number of exchanges after which a review lets other tasks run.
 const BATCH: usize = 256;
 
@@ -63,6 +66,8 @@ pub(crate) struct Watchlist {
 struct Entry {
     stage: Slot,
     key: RefCell<Option<Arc<KeyAccess>>>,
+    /// Set for a resumable connection, whose routes can change.
+    connection: Option<ConnectionId>,
     started: Instant,
     strikes: Cell<u8>,
     cutoff: Cell<Option<Cutoff>>,
@@ -87,11 +92,13 @@ impl Watchlist {
         self: &Rc<Self>,
         stage: Slot,
         key: Option<Arc<KeyAccess>>,
+        connection: Option<ConnectionId>,
         started: Instant,
     ) -> Watch {
         let entry = Rc::new(Entry {
             stage,
             key: RefCell::new(key),
+            connection,
             started,
             strikes: Cell::new(0),
             cutoff: Cell::new(None),
@@ -137,6 +144,9 @@ impl Entry {
         }
         let mut key = self.key.borrow_mut();
         let changed = key.as_mut().filter(|key| !key.is_current())?;
+        if self.connection.is_some_and(|id| !stage.has_keyed_groups(&id)) {
+            return None;
+        }
         // As for a new request, a key that cannot be read is invalid.
         if let Ok(Some(current)) = keys.access(changed.value(), &stage.api, &stage.name) {
             *changed = current;

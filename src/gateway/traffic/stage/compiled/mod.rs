@@ -354,6 +354,13 @@ impl CompiledStage {
         self.canary.as_ref()?.trial.as_ref()
     }
 
+    /// Whether a connection needs its key to connect or to join a group.
+    pub(crate) fn has_keyed_groups(&self, id: &ConnectionId) -> bool {
+        let routes = self.deployed(self.side_of_connection(id)).routes.iter();
+        let guards = routes.flat_map(|routes| [routes.of_connection(CONNECT), routes.of_groups()]);
+        guards.flatten().any(|route| route.method.api_key_required)
+    }
+
     /// Whether a route for messages requires an API key, on either side: an open connection may
     /// come to the other one.
     pub fn wants_keys_of_connections(&self) -> bool {
