@@ -5,6 +5,7 @@ import http.client
 import itertools
 import queue
 import socket
+import time
 import types
 
 import pytest
@@ -12,11 +13,12 @@ import pytest
 import resumable
 import sockets
 from acl_rules import stage_arn
-from conftest import replace
+from conftest import eventually, replace
 from http_apis import HttpApi, url
 from passthrough import Orders, Pool, Stub, needs_modules, node_server, status
 from plans import make_key, make_plan
 from raw_sockets import CLOSE, TEXT, Client, connection_fields, frame
+from user_pools import Issuer
 
 pytestmark = needs_modules
 LIFETIME = "turnpike:max-stream-seconds"
@@ -56,12 +58,12 @@ class Customer:
         self.headers = {"x-api-key": value}
         self.open_calls()
         self.streams = {kind: self.stream(head) for kind, head in HEADS.items()}
-        self.upload = self.post(200_000)
         fields = connection_fields("dGhlIHNhbXBsZSBub25jZQ==") | self.headers
         path = f"/_aws/execute-api/{self.api.id}/socket"
         self.tunnel = stack.enter_context(Client(node.address("gateway"), path, fields))
         self.member = resumable.Raw(node, self.chat, additional_headers=self.headers)
         assert self.works()
+        self.upload, _ = self.post(200_000)
 
     def open_calls(self):
         self.stub = Stub(self.node.address("gateway"), self.api.host)
@@ -117,7 +119,8 @@ class Customer:
                 stream.response.read()
         assert [status(list, self.calls[kind]) for kind in ("subscription", "chat")] == [code] * 2
         assert status(self.calls["upload"].result) == code
-        assert self.upload[0].getresponse().status in (403, 408)
+        rejection = self.upload.getresponse()
+        assert rejection.status == 403 or b"maximum duration" in rejection.read()
         assert self.tunnel.exactly(len(GOING_AWAY)) == GOING_AWAY
         assert self.member.closed() == 1008
 
@@ -194,6 +197,28 @@ def test_a_complete_upload_gets_its_response_after_its_key_is_revoked(node):
         customer.check_ended("UNAUTHENTICATED")
         backend.sendall(b"HTTP/1.1 204 No Content\r\n\r\n")
         assert caller.getresponse().status == 204
+
+
+def test_a_call_outlasts_its_token(node):
+    issuer, api, outbox = Issuer(), HttpApi([node]), queue.Queue()
+    authorizer = api.call(
+        "create_authorizer",
+        Name="tokens",
+        AuthorizerType="JWT",
+        IdentitySource=["$request.header.Authorization"],
+        JwtConfiguration={"Issuer": f"{issuer.url}/own", "Audience": ["client-1"]},
+    )["AuthorizerId"]
+    with Orders() as orders:
+        pool = Pool(node, [orders.address], "--protocol-version", "grpc")
+        api.route("$default", url(pool.url), AuthorizationType="JWT", AuthorizerId=authorizer)
+        stub = Stub(node.address("gateway"), api.host)
+        token = [("authorization", issuer.token("own", exp=int(time.time()) + 6))]
+        call = stub.chat(iter(outbox.get, None), metadata=token, timeout=120)
+        eventually(lambda: status(stub.echo, b"", metadata=token) == "UNAUTHENTICATED", 60)
+        for message in (b"late", None):
+            outbox.put(message)
+        assert list(call) == [b"late"]
+    issuer.shutdown()
 
 
 def member(node, routes, **plan):

@@ -97,10 +97,9 @@ impl ConnectionActor {
             let registration = registry.register(&new, actor.address());
             if let Some(watch) = context.execute.watch_lifetime(&connection) {
                 let expiry = wrap_future(poll_fn(move |task| watch.poll(task)));
-                actor.spawn(
-                    expiry
-                        .map(|_, _: &mut Self, actor| actor.notify(CloseConnection::going_away())),
-                );
+                actor.spawn(expiry.map(|_, _: &mut Self, actor| {
+                    actor.address().do_send(CloseConnection::going_away())
+                }));
             }
             let session = Session::new(socket, Bytes::from(response), unread, Instant::now());
             let execute = Rc::clone(&context.execute);
