@@ -10,14 +10,26 @@ import random
 import re
 
 import pytest
+from botocore.credentials import Credentials
 
 import resumable
 import sockets
-from acl_rules import AS_IS, BLOCK, has, listed, matching, protect, stage_arn, update, visible
+from acl_rules import (
+    ALLOW,
+    AS_IS,
+    BLOCK,
+    has,
+    listed,
+    matching,
+    protect,
+    stage_arn,
+    update,
+    visible,
+)
 from canaries import Callers, Stage
 from certificates import Issued
 from charts import containers, needs_helm, render
-from conftest import BINARY, Node, eventually, fetch, free_port, refused, replace, serve
+from conftest import BINARY, Node, eventually, fetch, free_port, nodes, refused, replace, serve
 from declared_pools import Balancer, Group
 from http_apis import HttpApi, url
 from identities import policy, statement
@@ -43,9 +55,11 @@ FROM_0_3 = {
     ("action", "event-buses"): {"denied-bus"},
     ("action", "frozen-targets"): {"two targets"},
     ("action", "mapped-addresses"): {"mapped address"},
-    ("action", "policy-paths"): {"grant", "denial", "suffix", "caller"},
+    ("action", "policy-paths"): {"grant", "denial", "suffix", "any stage", "any API", "caller"},
     ("action", "web-acl-bodies"): {"ACL of gzip"},
     ("action", "web-acl-paths"): {"ACL of capitals", "ACL of escapes", "ACL of group"},
+    ("notice", "address-share"): {"--bodies-mib"},
+    ("notice", "allowed-paths"): {"extension"},
     ("notice", "ambiguous-paths"): {"whole API"},
     ("notice", "aws-rejections"): {"--aws-rejections"},
     ("notice", "control-bodies"): {"--control-bodies-mib"},
@@ -62,19 +76,31 @@ FROM_0_3 = {
     ("notice", "portal-redirects"): {"open portal"},
     ("notice", "quickstart-urls"): {"quickstart --urls"},
     ("notice", "rollout-outcomes"): {"rollout"},
+    ("notice", "skipped-release"): {"release"},
     ("notice", "web-acl-rules"): {"ACL of escapes"},
 }
 #: Further findings without a trusted proxy, and with less memory.
 WITH_OTHER_FLAGS = {
     ("action", "catalog-budget"): {"--catalog-mib"},
     ("action", "portal-redirects"): {"open portal"},
-    ("notice", "address-share"): {"--bodies-mib"},
+}
+#: The REST APIs whose remedy is the tag for literal paths.
+LITERAL = {"capitals", "group", "escapes", "head"}
+LITERAL |= {"grant", "denial", "suffix", "any stage", "any API", "extension"}
+WITH_REMEDIES = {
+    ("notice", "skipped-remedies"): LITERAL | {"one backend", "open portal", "--keep-buckets"},
 }
 FROM_0_4 = {
-    ("notice", "forwarded-actions"): {"uploader", "table"},
+    ("notice", "allowed-paths"): {"allowing ACL"},
+    ("notice", "audit-names"): {"--aws-endpoint"},
+    ("notice", "folder-grants"): {"folder"},
+    ("notice", "forwarded-actions"): {"uploader", "table", "no-acl", "buckets", "public", "region"},
     ("notice", "group-messages"): {"no default"},
+    ("notice", "quickstart-access"): {"--public-url"},
     ("notice", "revoked-streams"): {"stream", "tunnel", "gRPC", "no default"},
+    ("notice", "rollout-status"): {"rollout"},
     ("notice", "shared-caches"): {"cache"},
+    ("notice", "upload-forms"): {"--aws-endpoint"},
 }
 #: The rules that need other clusters, with the scenarios that expect them.
 ELSEWHERE = {
@@ -93,6 +119,11 @@ REQUESTS = {
     "grant": ("GET /pets/", 403),
     "denial": ("GET /links/Ab3X", 403),
     "suffix": ("GET /users/ME", 403),
+    "any stage": ("GET /links/Ab3X", 403),
+    "any API": ("GET /links/Ab3X", 403),
+    "extension": ("GET /files/a;b.pdf", 403),
+    "with parent": ("GET /pets/", 200),
+    "whole stage": ("GET /pets/", 200),
     "head": ("HEAD /a", 400),
     "whole API": ("GET /pets/", 200),
     "one backend": ("POST /orders/", 400),
@@ -177,6 +208,11 @@ class Third(Cluster):
             "grant": [invoke("execute-api:/*/GET/pets/*")],
             "denial": [invoke("execute-api:/*"), invoke("execute-api:/*/GET/links/aB3x", "Deny")],
             "suffix": [invoke("execute-api:/*"), invoke("execute-api:/*/users/me", "Deny")],
+            "any stage": [invoke("execute-api:/*"), invoke("execute-api:/*aB3x", "Deny")],
+            "any API": [invoke("execute-api:/*"), invoke("arn:aws:execute-api:*:*:*/aB3x", "Deny")],
+            "extension": [invoke("execute-api:/*/GET/files/*.pdf")],
+            "with parent": [invoke(["execute-api:/*/GET/pets", "execute-api:/*/GET/pets/*"])],
+            "whole stage": [invoke("arn:aws:execute-api:*:*:*/prod/*")],
             "whole API": [invoke("execute-api:/*")],
         }.items():
             self.rest(name, **{"x-amazon-apigateway-policy": json.loads(policy(*statements))})
@@ -278,7 +314,7 @@ class Third(Cluster):
         return visitor.get(headers=headers, follow=False).status
 
     def apply_remedies(self):
-        for name in ("capitals", "group", "escapes", "grant", "denial", "suffix", "head"):
+        for name in LITERAL:
             self.tag(f"/restapis/{self.ids[name]}", "turnpike:paths", "literal")
         self.tag(f"/apis/{self.ids['one backend']}", "turnpike:paths", "literal")
         rule = (has("Body", "attack", OversizeHandling="CONTINUE"), BLOCK)
@@ -340,7 +376,7 @@ def upgraded(tmp_path_factory, backend):
         third.restart(THIRD, *FLAGS)
         third.apply_remedies()
         remedies = ("--catalog-mib", "3", "--control-bodies-mib", "512", "--keep-buckets")
-        seen["remedied"] = third.check(*FLAGS, *CHECKED, *remedies, status=0)
+        seen["remedied"] = third.check(*FLAGS, *CHECKED, *remedies, "--proxy-protocol", status=0)
         third.restart(BINARY, *FLAGS, *remedies[:2])
         yield third
 
@@ -359,7 +395,9 @@ def test_the_check_names_exactly_the_affected_resources_of_0_3_0(upgraded):
 @needs_third
 def test_the_remedies_keep_callers_served(upgraded):
     gone = {"catalog-budget", "control-bodies", "emulator-buckets", "portal-redirects"}
-    assert not gone & {check for _, check in upgraded.seen["remedied"]}
+    found = upgraded.seen["remedied"]
+    assert not {*gone, "address-share"} & {check for _, check in found}
+    assert {it: found.get(it) for it in WITH_REMEDIES} == WITH_REMEDIES
     assert upgraded.statuses() == dict.fromkeys(REQUESTS, 200)
     assert upgraded.node.client().create_api_key(name="a")["id"]
     frozen, healthy = upgraded.pool.targets
@@ -419,6 +457,40 @@ def add_streams(cluster):
     cluster.ids["not resumable"] = sockets.make(node, keyed)
 
 
+def add_forwarding_users(cluster):
+    table = "arn:aws:dynamodb:us-east-1:000000000000:table/orders"
+    uploads = "arn:aws:s3:::uploads/*"
+    public = {"StringEquals": {"s3:x-amz-acl": "public-read"}}
+    region = {"StringEquals": {"aws:RequestedRegion": "us-east-1"}}
+    for name, statements in {
+        "table": [statement("dynamodb:Query", table)],
+        "region": [statement("dynamodb:Query", table, Condition=region)],
+        "indexes": [statement("dynamodb:Query", [table, f"{table}/index/*"])],
+        "uploader": [statement("s3:PutObject", uploads)],
+        "public": [statement("s3:PutObject", uploads, Condition=public)],
+        "no-acl": [statement("*"), statement("s3:PutObjectAcl", uploads, "Deny")],
+        "buckets": [statement("s3:*", "arn:aws:s3:::own/*"), statement("s3:PutObject", uploads)],
+        "one-role": [statement("states:*"), statement("iam:PassRole", "arn:aws:iam::*:role/a")],
+        "administrator": [statement("*")],
+        "regional-administrator": [statement("*", Condition=region)],
+    }.items():
+        cluster.user(name, *statements)
+
+
+def add_grants(cluster):
+    """Returns a URL that a grant for `orders/*` covers from 0.5.0 on, and that grant's resource."""
+    for name, route in {"exact": "GET /orders/{id}", "folder": "$default"}.items():
+        api = HttpApi([cluster.node], "prod")
+        api.route(route, url(f"http://{cluster.backend}"), AuthorizationType="AWS_IAM")
+        resource = f"arn:aws:execute-api:*:*:{api.id}/*/GET/orders/*"
+        cluster.user(name, statement("execute-api:Invoke", resource))
+    for name, action in {"allowing": ALLOW, "blocking": BLOCK}.items():
+        rules = {"rule": (matching("UriPath", r"^/prod/cars/[a-z;=]+\.json$"), action)}
+        acl = protect(cluster.node, f"/restapis/{cluster.rest(name)}/stages/prod", rules)
+        cluster.ids[f"{name} ACL"] = acl["Name"]
+    return cluster.node.url(api.id, "prod", "/orders/"), resource
+
+
 @needs_previous
 def test_the_check_names_exactly_the_affected_resources_of_0_4_0(tmp_path, backend):
     with running(tmp_path, PREVIOUS) as node:
@@ -426,12 +498,27 @@ def test_the_check_names_exactly_the_affected_resources_of_0_4_0(tmp_path, backe
         add_streams(cluster)
         cluster.ids["cache"] = cached(node, forwarding(backend))[1]
         Portal(node).publish()
-        table = "arn:aws:dynamodb:us-east-1:000000000000:table/orders"
-        cluster.user("table", statement("dynamodb:Query", table))
-        cluster.user("indexes", statement("dynamodb:Query", [table, f"{table}/index/*"]))
-        cluster.user("uploader", statement("s3:PutObject", "arn:aws:s3:::uploads/*"))
-        cluster.user("administrator", statement("*"))
-        assert cluster.check(*FLAGS, *CHECKED, status=0) == FROM_0_4
+        cluster.tag(f"/restapis/{cluster.rest('rollout')}/stages/prod", "canary-rollout", ROLLOUT)
+        add_forwarding_users(cluster)
+        folder, resource = add_grants(cluster)
+        assert cluster.check(*CHECKED, status=0) == FROM_0_4
+
+        iam = node.client("iam")
+        key = iam.create_access_key(UserName="folder")["AccessKey"]
+        caller = Credentials(key["AccessKeyId"], key["SecretAccessKey"])
+        statuses = lambda: [signed(folder + it, caller).status for it in ("", "1")]
+        assert statuses() == [403, 200]
+        cluster.restart(BINARY)
+        assert statuses() == [200, 200]
+        denial = policy(statement("execute-api:Invoke", resource.removesuffix("*"), "Deny"))
+        iam.put_user_policy(UserName="folder", PolicyName="remedy", PolicyDocument=denial)
+        eventually(lambda: statuses() == [403, 200], what="the denial")
+
+
+@needs_third
+def test_skipping_a_release_needs_action_with_several_members(tmp_path):
+    with nodes(tmp_path, 3, lambda _: {"binary": THIRD}) as members:
+        assert ("action", "skipped-release") in Cluster(members[0], None).check(status=3)
 
 
 @needs_third
@@ -441,7 +528,9 @@ def test_a_portal_that_0_3_0_opened_needs_action_after_0_4_0_too(tmp_path):
         third = Third(node, None)
         third.add_portals()
         third.restart(PREVIOUS)
-        assert third.check(status=3)["access", "open-portals"] == {"open portal"}
+        found = third.check(status=3)
+        assert found["access", "open-portals"] == {"open portal"}
+        assert ("notice", "helm-upgrade") in found and "--accept-findings" in third.printed
 
 
 @needs_previous
@@ -486,7 +575,7 @@ def test_the_chart_gives_the_check_the_settings_of_the_nodes(values, flags):
 def uncovered(changelog):
     """The entries under "Needs action", from 0.4.0 on, that name neither rules that a scenario
     expects nor their release's behavior version."""
-    rules = {check for _, check in FROM_0_3 | WITH_OTHER_FLAGS | FROM_0_4}
+    rules = {check for _, check in FROM_0_3 | WITH_OTHER_FLAGS | WITH_REMEDIES | FROM_0_4}
     scenarios = ROOT / "tests/scenarios"
     rules |= {it for it, file in ELSEWHERE.items() if f'"{it}"' in (scenarios / file).read_text()}
     differences = (ROOT / "docs/behavior-versions.md").read_text().partition("## Differences")[2]
