@@ -284,7 +284,8 @@ def test_the_upgrade_check_names_the_members_that_are_treated_differently(tmp_pa
         shutil.rmtree(first.data)
         first.start().wait_ready().client().create_rest_api(name="on purpose")
         second.process.send_signal(signal.SIGCONT)
-        eventually(lambda: findings(first) == {"second-cluster": ["1"]}, pause=0.5)
+        expected = {"second-cluster": ["1"], "helm-upgrade": ["upgradeCheck.acceptFindings"]}
+        eventually(lambda: findings(first) == expected, pause=0.5)
         with learners(tmp_path, first, 2, binary=PREVIOUS):
             assert findings(first)["learners-without-voters"] == ["2", "3"]
 
