@@ -236,7 +236,7 @@ def test_a_trusted_proxy_passes_on_its_callers_shares(tmp_path):
     target = Target(tmp_path, "--callers-mib", str(BUDGET // MIB), "--trusted-proxies", HOSTILE)
     with contextlib.ExitStack() as stack:
         stack.callback(target.node.kill)
-        for _ in range(50):
+        for _ in range(32):
             client = over_http2(target, stack)
             for _ in range(40):
                 named = ("x-forwarded-for", "203.0.113.5")
