@@ -137,7 +137,7 @@ class GeneratedApi:
         )
 
     def exposes(self, request: Request, backend: int, path: str) -> bool:
-        """Whether a lenient backend gives a path to a handler whose credential is missing."""
+        """Whether a lenient backend gives a path to a protected route that it does not match."""
         read = re.sub(";[^/]*", "", urllib.parse.unquote(path)).lower().rstrip("/")
         verbs = ("ANY", request.verb.replace("HEAD", "GET"))
         pattern = lambda it: re.sub(
@@ -148,7 +148,8 @@ class GeneratedApi:
         routes.sort(key=lambda it: it.path.replace("$", "~"))
         return not path.startswith("/search") and any(
             (it.integration, it.backend) == ("proxy", backend)
-            and it.protection not in ("open", request.credential)
+            and it.protection != "open"
+            and not (it.verb in ("ANY", request.verb) and re.fullmatch(pattern(it), path))
             for it in routes[:1]
         )
 
