@@ -2,7 +2,7 @@
 //!
 //! Source: "Browser-based uploads using POST", in S3's API reference.
 
-use std::collections::HashSet;
+use std::collections::HashMap;
 
 use actix_web::web::Payload;
 use base64::prelude::{BASE64_STANDARD, Engine};
@@ -48,13 +48,13 @@ pub(crate) fn boundary(head: &Call) -> Option<&str> {
 }
 
 impl Form {
-    /// Reads the fields before the file. `None` if they are incomplete, malformed or repeated.
+    /// Reads the fields before the file. `None` if they are incomplete, malformed or contradictory.
     pub(crate) fn parse(body: &[u8], boundary: &str) -> Option<Self> {
         let (body, delimiter) =
             (&body[..body.len().min(MAX_FIELDS)], format!("\r\n--{boundary}\r\n"));
         let (mut rest, mut fields) =
             (body.trim_ascii_start().strip_prefix(&delimiter.as_bytes()[2..])?, Vec::new());
-        let mut names = HashSet::new();
+        let mut seen = HashMap::new();
         loop {
             let (headers, content) = rest.split_at(find(rest, b"\r\n\r\n")? + 4);
             let parameters = str::from_utf8(headers).ok()?;
@@ -68,10 +68,11 @@ impl Form {
                 return Some(Self { fields, file_name, file: body.len() - content.len() });
             }
             let (value, next) = content.split_at(find(content, delimiter.as_bytes())?);
-            if !names.insert(name.to_ascii_lowercase()) {
-                return None;
+            match seen.insert(name.to_ascii_lowercase(), value) {
+                None => fields.push((name, str::from_utf8(value).ok()?.to_owned())),
+                Some(earlier) if earlier == value => {}
+                Some(_) => return None,
             }
-            fields.push((name, str::from_utf8(value).ok()?.to_owned()));
             rest = &next[delimiter.len()..];
         }
     }
@@ -177,7 +178,7 @@ impl Form {
 
 fn malformed() -> Error {
     let message = "The body is not a form with at most 20 KB of fields before its file. Each field \
-                   must appear only once.";
+                   must have only one value.";
     Error::told(400, "MalformedPOSTRequest", message)
 }
 

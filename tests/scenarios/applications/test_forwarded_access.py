@@ -140,6 +140,7 @@ def test_a_form_cannot_grow(node):
         response = post(form, name, **fields)
         assert response.status_code == 400 and code in response.text
     assert post(form, "a" * 1021).status_code == 204
+    assert post(form, key=["up/a", "up/a"]).status_code == 204
 
 
 @pytest.mark.parametrize(
