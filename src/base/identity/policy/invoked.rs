@@ -8,10 +8,9 @@ use std::cell::OnceCell;
 
 use super::pattern::{Arn, ArnPattern, Context};
 use turnpike_model::readings;
-use turnpike_model::rest::Verb;
 
 /// The action whose resources are `API/STAGE/VERB/PATH`.
-pub(super) const INVOKE: &str = "execute-api:Invoke";
+const INVOKE: &str = "execute-api:Invoke";
 /// The context key that waives other readings. With the value [`readings::LITERAL`], none counts.
 /// The key is looked up only if a reading changes a result, so ordinary requests do not pay for it.
 pub const PATHS_KEY: &str = readings::PATHS_TAG;
@@ -83,17 +82,6 @@ impl<'a> Invoked<'a> {
     }
 }
 
-/// Whether other readings can make a pattern stop an ordinary request. `restricts` if being named
-/// takes access away.
-pub(super) fn depends_on_readings(pattern: &ArnPattern, restricts: bool) -> bool {
-    let Some(place) = pattern.place_in("execute-api") else { return false };
-    // A wildcard can stand for the stage and the method together, so a path may start early.
-    let is_path = |(at, part): (usize, &str)| {
-        !matches!(part, "" | "*") && (at > 2 || Verb::parse(part).is_none())
-    };
-    place.split('/').enumerate().skip(2).any(is_path) && (restricts || place.ends_with("/*"))
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::json;
@@ -147,24 +135,6 @@ mod tests {
         ),
         ("Allow", "Resource", "a;v=*", &["a;v=1", "a;v=1/"], &["a;v=/%252e%252e/b"]),
     ];
-
-    #[test]
-    fn statements_about_paths_are_found() {
-        for (effect, resource, expected) in [
-            ("Allow", "execute-api:r:1:api/prod/GET/pets/*", true),
-            ("Allow", "execute-api:r:1:api/prod/GET/pets", false),
-            ("Allow", "execute-api:r:1:api/prod/GET/*", false),
-            ("Deny", "execute-api:r:1:api/prod/GET/links/aB3x", true),
-            ("Deny", "*:r:1:api/*/admin", true),
-            ("Deny", "execute-api:r:1:api/*/*/*", false),
-            ("Deny", "s3:::bucket/a/b/c", false),
-        ] {
-            let arn = format!("arn:aws:{resource}");
-            let statement = json!({"Effect": effect, "Action": "*", "Resource": arn});
-            let policy = Policy::parse(&json!({"Statement": statement})).expect("a policy");
-            assert_eq!(!policy.path_statements().is_empty(), expected, "{effect} {resource}");
-        }
-    }
 
     #[test]
     fn no_reading_of_a_path_gets_another_result() {

@@ -158,11 +158,6 @@ impl Policy {
         }
     }
 
-    /// The statements that can stop an ordinary call of an API by another reading of its path.
-    pub fn path_statements(&self) -> Vec<&StatementId> {
-        self.statements.iter().filter(|it| it.depends_on_readings()).map(|it| &it.id).collect()
-    }
-
     /// Length of the longest resource pattern, in bytes.
     pub fn longest_resource(&self) -> usize {
         self.statements.iter().map(Statement::longest_resource).max().unwrap_or_default()

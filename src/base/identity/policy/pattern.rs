@@ -195,14 +195,6 @@ impl ArnPattern {
         self.parts.get(PARTS - 1).is_none_or(|it| it.matches_any_case_from(place, start, context))
     }
 
-    /// The text of the last part, if the pattern can name this service. Wildcards appear as `*`.
-    pub(super) fn place_in(&self, service: &str) -> Option<String> {
-        let [_, _, own, _, _, place] = &*self.parts else { return None };
-        let text =
-            || String::from_utf8_lossy(&place.bytes).replace(char::REPLACEMENT_CHARACTER, "*");
-        own.matches_any_case(service).then(text)
-    }
-
     /// Whether its last part spells out a semicolon, a repeated slash or a trailing slash.
     pub(super) fn has_irregular_place(&self) -> bool {
         self.parts.get(PARTS - 1).is_some_and(|Pattern { bytes, variables, .. }| {

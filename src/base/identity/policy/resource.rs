@@ -122,11 +122,6 @@ impl ResourcePolicy {
         self.policy.statements.iter().zip(&self.principals)
     }
 
-    /// The statements that can stop an ordinary call of an API by another reading of its path.
-    pub fn path_statements(&self) -> Vec<&StatementId> {
-        self.policy.path_statements()
-    }
-
     /// Whether it is the trust policy of a role.
     pub(super) fn is_trust(&self) -> bool {
         self.is_trust

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde_json::{Map, Value};
 
 use super::condition::{self, Condition};
-use super::invoked::{INVOKE, Invoked, depends_on_readings};
+use super::invoked::Invoked;
 use super::pattern::{Arn, ArnPattern, Pattern};
 use super::{AccessRequest, Error, texts};
 use turnpike_model::work;
@@ -137,16 +137,6 @@ impl Statement {
             && self.conditions.iter().all(|condition| condition.holds(context));
         // An evaluation that was cut short never allows: each denial applies, and nothing else.
         work::check().map_or(!self.allows, |()| applies)
-    }
-
-    /// Whether other readings of a path can make the statement stop an ordinary call of an API.
-    pub(super) fn depends_on_readings(&self) -> bool {
-        let (patterns, restricts) = match &self.resources {
-            Listed::Only(patterns) => (patterns, !self.allows),
-            Listed::Except(patterns) => (patterns, self.allows),
-        };
-        self.actions.matches(|pattern| pattern.matches_any_case(INVOKE))
-            && patterns.iter().any(|pattern| depends_on_readings(pattern, restricts))
     }
 
     /// Whether it allows an action on some resource.
