@@ -120,7 +120,10 @@ class Customer:
         assert [status(list, self.calls[kind]) for kind in ("subscription", "chat")] == [code] * 2
         assert status(self.calls["upload"].result) == code
         rejection = self.upload.getresponse()
-        assert rejection.status == 403 or b"maximum duration" in rejection.read()
+        assert rejection.status in (403, 408)
+        if rejection.status == 408:
+            failures = self.node.command("failures", self.api.id, "$default", "--output", "json")
+            assert "stopped sending" not in failures.stdout and LIFETIME in failures.stdout
         assert self.tunnel.exactly(len(GOING_AWAY)) == GOING_AWAY
         assert self.member.closed() == 1008
 

@@ -97,8 +97,10 @@ impl ConnectionActor {
             let registration = registry.register(&new, actor.address());
             if let Some(watch) = context.execute.watch_lifetime(&connection) {
                 let expiry = wrap_future(poll_fn(move |task| watch.poll(task)));
-                actor.spawn(expiry.map(|_, _: &mut Self, actor| {
-                    actor.address().do_send(CloseConnection::going_away())
+                actor.spawn(expiry.map(|_, this: &mut Self, actor| {
+                    this.handle(CloseConnection::going_away(), actor);
+                    // Makes the actor poll its session again. A full mailbox does that too.
+                    let _ = actor.address().try_send(Describe);
                 }));
             }
             let session = Session::new(socket, Bytes::from(response), unread, Instant::now());
