@@ -146,10 +146,16 @@ impl CalledHandler {
     fn of_url(url: &str) -> Option<Self> {
         let (scheme, rest) = url.split('?').next()?.split_once("://")?;
         let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
+        // A script, or the root's default script, may route by its query.
+        let is_script = path
+            .rsplit('/')
+            .next()
+            .is_some_and(|name| name.contains('.') && !name.ends_with(".json"));
+        let may_route_by_query = (is_script || path.is_empty()) && url.contains('{');
         (!authority.contains('{')).then(|| Self {
             program: CalledProgram::of_origin(scheme, authority),
             path: Some(folded(path)),
-            is_selected_by_path: path.contains('{'),
+            is_selected_by_path: path.contains('{') || may_route_by_query,
         })
     }
 
