@@ -50,7 +50,7 @@ const AUDIT_NAMES: Rule<'_> = Rule::notice(
 );
 const FORMS: Rule<'_> = Rule::notice(
     "upload-forms",
-    "An upload form for the emulator gets 400 if it repeats a field, or has a key above 1,024 bytes \
+    "An upload form for the emulator gets 400 if a field has two values, or if it has a key above 1,024 bytes \
      or more than 20 KB of fields.",
     "Send each field once, and shorten long keys and fields.",
 );

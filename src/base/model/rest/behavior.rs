@@ -167,7 +167,7 @@ pub const DIFFERENCES: [Row; 12] = [
         subject: "a backend's `Cache-Control` and `Expires` on a stage with a cache",
         before: "the stage's TTL applies; a REST API also caches `no-store`, `no-cache` and 5xx \
                  responses",
-        after: "they shorten or prevent caching, 5xx responses need a lifetime, and hits have an `Age`",
+        after: "they shorten or prevent caching, errors and temporary redirects need a lifetime, and hits have an `Age`",
         remedy: "Make the backend send `s-maxage`, without `no-store` or `no-cache`.",
     },
     Row {
