@@ -136,6 +136,9 @@ STATES = {
     "http1 partial passed body": State(60, 60, post("http", 300_000, LONG)),
     "http1 authorizer": State(60, 60, chunks("authorizer", 2)),
     "http1 authorizer with body": State(40, 40, post("authorizer", 300_000)),
+    "http1 authorizer with many parameters": State(
+        30, 30, post("authorizer?" + "&".join(f"n{it}=" for it in range(1000)), 2)
+    ),
     "http1 function": State(60, 60, post("function", 2)),
     "http1 function with escapes": State(
         40,

@@ -45,6 +45,9 @@ pub enum Denied {
     /// The authorizer can't be asked, or its answer can't be used.
     #[error("Execution failed due to configuration error: {0}")]
     Configuration(String),
+    /// The node has no room for the function's event.
+    #[error("The memory limit for callers has been reached.")]
+    NoMemory,
 }
 
 impl Denied {
@@ -58,7 +61,9 @@ impl Denied {
             }
             Self::Unfit(why) => ("invalid_token", why),
             Self::Forbidden(_) => ("insufficient_scope", "expected scopes"),
-            Self::Mismatch(_) | Self::Unknown | Self::Configuration(_) => return None,
+            Self::Mismatch(_) | Self::Unknown | Self::Configuration(_) | Self::NoMemory => {
+                return None;
+            }
         };
         Some(format!(
             "Bearer scope={:?} error={error:?} error_description={description:?}",
@@ -76,6 +81,7 @@ impl Denied {
             | Self::Unknown => 401,
             Self::Forbidden(_) => 403,
             Self::Configuration(_) => 500,
+            Self::NoMemory => 503,
         }
     }
 }

@@ -24,6 +24,7 @@ use crate::integration::lambda::{self, FUNCTION_ERROR, Function, Wish};
 use crate::stage::{CompiledAuthorizer, Lookup, cache_key};
 use turnpike_http::Body;
 use turnpike_http::client::http1;
+use turnpike_http::memory::{self, Charge, MAX_INCLUDED};
 use turnpike_model::arn;
 use turnpike_model::rest::AuthorizerType;
 use turnpike_model::text::error_chain;
@@ -157,6 +158,7 @@ async fn invoke(
         identity: by_right_of,
         timeout,
     };
+    let _charge = charge(&wish.payload, &context)?;
     let invocation = backends.lambda.prepare(function, wish).map_err(configuration)?;
     let shown = outcome.log().is_some().then(|| event(Reader::Log));
     let sending = |call: &http1::Call| log_lines::invocation(outcome, call, shown.as_deref());
@@ -279,6 +281,12 @@ enum Failure {
     Call(#[from] lambda::Error),
     #[error("{0}")]
     Body(String),
+}
+
+/// Charges an event that is larger than what a request's own charge includes.
+fn charge(event: &Bytes, context: &Context) -> Result<Charge, Denied> {
+    let size = if event.len() > MAX_INCLUDED { event.len() } else { 0 };
+    memory::take(context.head().holder(), size).ok_or(Denied::NoMemory)
 }
 
 fn configuration(reason: impl std::fmt::Display) -> Denied {

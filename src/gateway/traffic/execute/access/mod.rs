@@ -184,6 +184,7 @@ fn refused(denied: &Denied) -> Refusal {
             "UnauthorizedException",
             "Unauthorized",
         ),
+        Denied::NoMemory => return crate::execute::memory::no_room(),
         Denied::Expired => (
             GatewayResponseType::Unauthorized,
             StatusCode::UNAUTHORIZED,
