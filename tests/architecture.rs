@@ -47,6 +47,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "self",
             // Phases.
             "cache caller_side mirror recording",
+            "long_lived",
             "access",
             "integration_request",
             "integration",

@@ -6,10 +6,11 @@ use std::sync::Arc;
 use base64::prelude::{BASE64_STANDARD, Engine};
 
 use crate::admission::{self, Proof, plain};
+use crate::anonymous::Anonymous;
 use crate::exchange::written;
-use crate::local::Anonymous;
 use crate::needs::tests::{call, cases, service};
-use crate::needs::{Forwarded, MAX_NAME, MAX_RESOURCES};
+use crate::needs::{Forwarded, MAX_RESOURCES};
+use crate::routes::MAX_NAME;
 use crate::upload_form::{Form, MAX_FIELDS};
 use crate::{presigned, routes, wire};
 use turnpike_assets::s3::MAX_KEY;

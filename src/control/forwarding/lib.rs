@@ -7,6 +7,7 @@
 
 mod access;
 mod admission;
+mod anonymous;
 mod buckets;
 mod exchange;
 #[cfg(test)]
@@ -30,8 +31,8 @@ use futures_util::future::LocalBoxFuture;
 use tokio::sync::Semaphore;
 
 use admission::Proof;
+use anonymous::Anonymous;
 use exchange::Exchange;
-use local::Anonymous;
 use needs::Forwarded;
 use routes::Service;
 pub use table::further_actions;

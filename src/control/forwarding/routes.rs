@@ -1,6 +1,5 @@
 //! Decides whether the cluster or the emulator serves a call, for tools and for functions.
 
-use crate::needs::MAX_NAME;
 use crate::table;
 use crate::wire::host;
 use turnpike_assets::s3::{self, Address};
@@ -8,6 +7,9 @@ use turnpike_aws::client::{Aws, ClusterService};
 use turnpike_catalog::{Catalog, keys};
 use turnpike_control::Control;
 use turnpike_control::wire::Call;
+
+/// Maximum length of a resource's name or ARN, in bytes. A longer one counts as unknown.
+pub(crate) const MAX_NAME: usize = 2048;
 
 /// Maximum length of a member's name in a form, in bytes, with each character escaped.
 const MAX_MEMBER: usize = 3 * 64;

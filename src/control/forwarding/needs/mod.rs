@@ -7,7 +7,7 @@ mod s3;
 #[cfg(test)]
 pub(crate) mod tests;
 
-use crate::routes::{self, Service};
+use crate::routes::{self, MAX_NAME, Service};
 use crate::table::{self, ANY};
 use turnpike_control::wire::{Call, Error};
 
@@ -16,8 +16,6 @@ pub(crate) use s3::settings as s3_settings;
 /// Maximum number of resources that are authorized one by one: S3's limit for `DeleteObjects`. A call
 /// with more needs its actions on all resources.
 pub(crate) const MAX_RESOURCES: usize = 1000;
-/// Maximum length of a resource's name or ARN, in bytes. A longer one counts as unknown.
-pub(crate) const MAX_NAME: usize = 2048;
 
 /// A resource that a call names.
 #[derive(Clone)]

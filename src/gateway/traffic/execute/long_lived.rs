@@ -12,7 +12,6 @@ use http::StatusCode;
 
 use super::access::api_key;
 use super::state::{Admitted, Context, Cutoff, Outcome, Watch};
-use super::{Execute, perform};
 use crate::message::Refusal;
 use turnpike_http::grpc::Code;
 use turnpike_http::{Body, Reply, observe_lengths};
@@ -49,43 +48,27 @@ fn observe_end(body: &mut Body) -> Rc<Cell<bool>> {
     has_ended
 }
 
-impl Execute {
-    /// Puts a request on the watchlist, unless it is there already.
-    pub(super) fn watch(&self, outcome: &mut Outcome) -> Watch {
-        outcome.watch.take().unwrap_or_else(|| {
-            let context = outcome.context();
-            let stage = context.stage().map(|stage| self.directory.slot(&stage.api, &stage.name));
-            self.watchlist.add(
-                stage.unwrap_or_default(),
-                context.key.clone(),
-                None,
-                outcome.started,
-            )
+/// Runs the phases after access control, unless the request has to end first.
+pub(super) async fn run(
+    watch: Watch,
+    mut admitted: Admitted,
+    outcome: &mut Outcome,
+    phases: impl AsyncFnOnce(Admitted, &mut Outcome) -> Result<Reply, Refusal>,
+) -> Result<Reply, Refusal> {
+    // A complete upload is an ordinary request, whose outcome the caller has to learn.
+    let upload =
+        (!is_stream(&admitted, outcome)).then(|| observe_end(&mut admitted.0.request.body));
+    let is_complete = || upload.as_deref().is_some_and(Cell::get);
+    let result = {
+        let mut work = pin!(phases(admitted, outcome));
+        poll_fn(|task| match watch.poll(task) {
+            Poll::Ready(cutoff) if !is_complete() => Poll::Ready(Err(cutoff)),
+            _ => work.as_mut().poll(task).map(Ok),
         })
-    }
-
-    /// Runs the phases after access control, unless the request has to end first.
-    pub(super) async fn perform_watched(
-        &self,
-        mut admitted: Admitted,
-        outcome: &mut Outcome,
-    ) -> Result<Reply, Refusal> {
-        let watch = self.watch(outcome);
-        // A complete upload is an ordinary request, whose outcome the caller has to learn.
-        let upload =
-            (!is_stream(&admitted, outcome)).then(|| observe_end(&mut admitted.0.request.body));
-        let is_complete = || upload.as_deref().is_some_and(Cell::get);
-        let result = {
-            let mut work = pin!(perform(admitted, &self.backends, outcome));
-            poll_fn(|task| match watch.poll(task) {
-                Poll::Ready(cutoff) if !is_complete() => Poll::Ready(Err(cutoff)),
-                _ => work.as_mut().poll(task).map(Ok),
-            })
-            .await
-        };
-        outcome.watch = (!is_complete()).then_some(watch);
-        result.map_err(|cutoff| reject(cutoff, outcome.context()))?
-    }
+        .await
+    };
+    outcome.watch = (!is_complete()).then_some(watch);
+    result.map_err(|cutoff| reject(cutoff, outcome.context()))?
 }
 
 /// The rejection of a request that has to end. A gRPC call gets its status.

@@ -173,6 +173,31 @@ impl Execute {
         }
     }
 
+    /// Puts a request on the watchlist, unless it is there already.
+    fn watch(&self, outcome: &mut Outcome) -> Watch {
+        outcome.watch.take().unwrap_or_else(|| {
+            let context = outcome.context();
+            let stage = context.stage().map(|stage| self.directory.slot(&stage.api, &stage.name));
+            self.watchlist.add(
+                stage.unwrap_or_default(),
+                context.key.clone(),
+                None,
+                outcome.started,
+            )
+        })
+    }
+
+    /// Like [`perform`], for a request that may last long.
+    fn perform_watched(
+        &self,
+        admitted: Admitted,
+        outcome: &mut Outcome,
+    ) -> impl Future<Output = Result<Reply, Refusal>> {
+        long_lived::run(self.watch(outcome), admitted, outcome, async |admitted, outcome| {
+            perform(admitted, &self.backends, outcome).await
+        })
+    }
+
     /// Finishes a request when its streamed response has ended.
     fn finish_later(&self, mut reply: Reply, mut outcome: Outcome) -> Reply {
         mark(&mut reply, &outcome);
