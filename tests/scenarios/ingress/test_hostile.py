@@ -158,7 +158,8 @@ def test_is_refused_or_passed_on_once(name, one, place, recorder):
     text, expected = CASES[name]
     recorder.requests.clear()
     recorder.broken.clear()
-    conversation = Conversation(one.address("gateway"), within=20).send(spelled(text, place))
+    request = spelled(text, place)
+    conversation = Conversation(one.address("gateway"), within=20).send(request)
     wanted = expected if isinstance(expected, list) else [expected]
     passed = [want for want in wanted if isinstance(want, tuple)]
     refusal = next((want for want in wanted if isinstance(want, set)), None)
