@@ -15,14 +15,14 @@ use serde::Serialize;
 use tokio::time::Instant;
 
 use super::cluster_store::ClusterStore;
-use super::demand::REVIEW_INTERVAL;
 use super::inbox::PlanInbox;
 use super::lease_store::LeaseStore;
-use super::leases::{Leases, Urgency};
-use super::ledger::Ledger;
-use super::pacing::Pacing;
-use super::round;
-use super::usage_changes::{Batch, UsageChange};
+use super::quota::demand::REVIEW_INTERVAL;
+use super::quota::leases::{Leases, Urgency};
+use super::quota::ledger::Ledger;
+use super::quota::pacing::Pacing;
+use super::quota::round;
+use super::quota::usage_changes::{Batch, UsageChange};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
 use turnpike_observe::plan_metrics::CutOff;
 
@@ -38,7 +38,7 @@ const CUT_OFF_AFTER: Duration = Duration::from_secs(2);
 const RETRY_DELAY: Duration = Duration::from_millis(20);
 
 /// Takes and gives back the leases of one plan on this node.
-pub(super) struct PlanActor {
+pub(crate) struct PlanActor {
     /// None once the registry is gone: then the actor stops.
     store: Weak<ClusterStore>,
     plan: UsagePlanId,
@@ -58,34 +58,34 @@ pub(super) struct PlanActor {
 /// Tells the actor to read its inbox.
 #[derive(Message)]
 #[rtype(result = "()")]
-pub(super) struct Wake;
+pub(crate) struct Wake;
 
 /// Gives back the tokens of a key that can be spared, because another node has none. Returns
 /// whether any are on their way.
 #[derive(Message)]
 #[rtype(result = "bool")]
-pub(super) struct Recall(pub(super) ApiKeyId);
+pub(crate) struct Recall(pub(crate) ApiKeyId);
 
 /// Gives back all tokens of a key, as far as that is possible now. Returns whether none are left
 /// here, nor on their way.
 #[derive(Message)]
 #[rtype(result = "bool")]
-pub(super) struct Withdraw(pub(super) ApiKeyId);
+pub(crate) struct Withdraw(pub(crate) ApiKeyId);
 
 /// Ends the pause of a key's leases after a [`Withdraw`].
 #[derive(Message)]
 #[rtype(result = "()")]
-pub(super) struct Resume(pub(super) ApiKeyId);
+pub(crate) struct Resume(pub(crate) ApiKeyId);
 
 /// Gives back all tokens of the plan, and stops the actor. Returns whether all usage is recorded.
 #[derive(Message)]
 #[rtype(result = "bool")]
-pub(super) struct Close;
+pub(crate) struct Close;
 
 /// Asks for the actor's state.
 #[derive(Message)]
 #[rtype(result = "Observed")]
-pub(super) struct Observe;
+pub(crate) struct Observe;
 
 /// The state of a plan actor.
 #[derive(Clone, Debug, Serialize)]
@@ -101,7 +101,7 @@ pub struct Observed {
 }
 
 impl PlanActor {
-    pub(super) fn new(
+    pub(crate) fn new(
         store: Weak<ClusterStore>,
         plan: UsagePlanId,
         inbox: Arc<PlanInbox>,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::day::{Day, date};
+use super::days::day::{Day, date};
 use super::limits::Rate;
 use turnpike_model::rest::Quota;
 
@@ -25,7 +25,7 @@ pub(crate) struct Allowance {
 
 impl Allowance {
     /// The state of a quota on the open day. `now` is in seconds since 1970.
-    pub(super) fn of_quota(quota: Quota, remaining: u64, day: Day, now: u64) -> Option<Self> {
+    pub(crate) fn of_quota(quota: Quota, remaining: u64, day: Day, now: u64) -> Option<Self> {
         let today = date(day)?;
         let period = quota.period.window(today);
         let days_from = |first: time::Date| (period.last - first).whole_days().unsigned_abs() + 1;
@@ -42,7 +42,7 @@ impl Allowance {
     ///
     /// A bucket has no window. The reported window is the time that an empty bucket takes to fill,
     /// so that the limit divided by the window is the sustained rate.
-    pub(super) fn of_rate(Rate { per_second, burst }: Rate, level: f64, age: Duration) -> Self {
+    pub(crate) fn of_rate(Rate { per_second, burst }: Rate, level: f64, age: Duration) -> Self {
         if per_second <= 0.0 || burst < 1 {
             return Self { limit: 0, window: 1, remaining: 0, wait: BLOCKED_WAIT };
         }

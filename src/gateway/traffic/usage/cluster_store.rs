@@ -5,33 +5,33 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use turnpike_cluster::Cluster;
 
-use super::calendar::{Calendar, Reading};
-use super::clocks::ClockReplies;
+use super::days::calendar::{Calendar, Reading};
+use super::days::clocks::ClockReplies;
 use super::lease_store::LeaseStore;
 use super::peers;
-use super::rate_limiter::RateLimiter;
+use super::rates::rate_limiter::RateLimiter;
 use turnpike_catalog::{Catalog, Documents, Edit, keys};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
 
 /// The catalog and the cluster, as the actors of all plans use them.
-pub(super) struct ClusterStore {
-    pub(super) catalog: Catalog,
-    pub(super) cluster: Cluster,
-    pub(super) calendar: Arc<Calendar>,
-    pub(super) limiter: RateLimiter,
+pub(crate) struct ClusterStore {
+    pub(crate) catalog: Catalog,
+    pub(crate) cluster: Cluster,
+    pub(crate) calendar: Arc<Calendar>,
+    pub(crate) limiter: RateLimiter,
     /// Starts at random, so that numbers of before a restart don't come again.
     numbers: AtomicU64,
 }
 
 impl ClusterStore {
-    pub(super) fn new(catalog: Catalog, cluster: Cluster, calendar: Calendar) -> Self {
+    pub(crate) fn new(catalog: Catalog, cluster: Cluster, calendar: Calendar) -> Self {
         let limiter = RateLimiter::new(&cluster);
         let numbers = AtomicU64::new(rand::random());
         Self { catalog, cluster, calendar: Arc::new(calendar), limiter, numbers }
     }
 
     /// Reads which day is open. What is known stays if that can't be read.
-    pub(super) fn refresh_open_day(&self) {
+    pub(crate) fn refresh_open_day(&self) {
         if let Ok(found) = self.catalog.read(|documents| documents.get(&keys::open_day())) {
             self.calendar.open.set(found.map(|found| found.value));
         }

@@ -6,37 +6,37 @@ use actix::Addr;
 
 use super::actor::{PlanActor, Wake};
 use super::inbox::PlanInbox;
-use super::local_quota::LocalQuota;
-use super::usage_changes::UsageChange;
+use super::quota::local_quota::LocalQuota;
+use super::quota::usage_changes::UsageChange;
 
 /// A handle to a plan's actor. Cheap to clone.
 #[derive(Clone)]
-pub(super) struct PlanHandle {
-    pub(super) actor: Addr<PlanActor>,
-    pub(super) inbox: Arc<PlanInbox>,
+pub(crate) struct PlanHandle {
+    pub(crate) actor: Addr<PlanActor>,
+    pub(crate) inbox: Arc<PlanInbox>,
 }
 
 impl PlanHandle {
     /// A key has come into use. The actor reads this when it next runs.
-    pub(super) fn add_key(&self, quota: &Arc<LocalQuota>) {
+    pub(crate) fn add_key(&self, quota: &Arc<LocalQuota>) {
         self.inbox.add_key(quota);
     }
 
     /// A key needs more tokens.
-    pub(super) fn want_tokens(&self, quota: &Arc<LocalQuota>) {
+    pub(crate) fn want_tokens(&self, quota: &Arc<LocalQuota>) {
         self.inbox.want_tokens(quota);
         self.wake();
     }
 
     /// The plan has changed. Tokens of the plan before, which nobody can spend any more, are given
     /// back.
-    pub(super) fn plan_changed(&self, returned: Vec<UsageChange>) {
+    pub(crate) fn plan_changed(&self, returned: Vec<UsageChange>) {
         self.inbox.plan_changed(returned);
         self.wake();
     }
 
     /// The plan was deleted.
-    pub(super) fn plan_deleted(&self) {
+    pub(crate) fn plan_deleted(&self) {
         self.inbox.plan_deleted();
         self.wake();
     }

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use smallvec::SmallVec;
 
-use super::enrollment::{Enrollment, Holder, NotEnrolled};
-use super::key_access::KeyAccess;
+use super::keys::enrollment::{Enrollment, Holder, NotEnrolled};
+use super::keys::key_access::KeyAccess;
 use super::registry::PlanRegistry;
 use turnpike_model::id::{ApiId, StageName};
 

@@ -1,12 +1,12 @@
 //! What leases need of the cluster, so that the simulation can take its place.
 
-use super::calendar::Reading;
-use super::clocks::ClockReplies;
+use super::days::calendar::Reading;
+use super::days::clocks::ClockReplies;
 use turnpike_catalog::{Documents, Edit};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
 
 /// The catalog in which leases are recorded, and the other nodes, which have leases as well.
-pub(super) trait LeaseStore {
+pub(crate) trait LeaseStore {
     /// This node's id.
     fn node(&self) -> u64;
 

@@ -6,32 +6,32 @@ use turnpike_model::rest::{Throttle, UsagePlan, Verb};
 use turnpike_observe::plan_metrics::PlanMetrics;
 
 /// A plan's limits, shared by all of its keys that are in use.
-pub(super) struct Limits {
-    pub(super) plan: UsagePlan,
-    pub(super) metrics: PlanMetrics,
+pub(crate) struct Limits {
+    pub(crate) plan: UsagePlan,
+    pub(crate) metrics: PlanMetrics,
 }
 
 /// The refill rate and the size of a token bucket.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-pub(super) struct Rate {
+pub(crate) struct Rate {
     /// Requests per second.
-    pub(super) per_second: f64,
+    pub(crate) per_second: f64,
     /// Requests that may come at once.
-    pub(super) burst: i64,
+    pub(crate) burst: i64,
 }
 
 impl Limits {
-    pub(super) fn new(plan: UsagePlan) -> Self {
+    pub(crate) fn new(plan: UsagePlan) -> Self {
         Self { metrics: PlanMetrics::new(plan.id.as_str()), plan }
     }
 
     /// The rate of each key, over all stages.
-    pub(super) fn rate(&self) -> Option<Rate> {
+    pub(crate) fn rate(&self) -> Option<Rate> {
         self.plan.throttle.as_ref().and_then(Rate::new)
     }
 
     /// The rates of each key for single methods of a stage, by path and verb.
-    pub(super) fn methods(&self, api: &ApiId, stage: &StageName) -> Vec<(String, Verb, Rate)> {
+    pub(crate) fn methods(&self, api: &ApiId, stage: &StageName) -> Vec<(String, Verb, Rate)> {
         let stage = self.plan.api_stages.iter().find(|one| one.api == *api && one.stage == *stage);
         let throttles = stage.into_iter().flat_map(|stage| &stage.throttle);
         let read = |(key, throttle): (&String, &Throttle)| {
@@ -44,7 +44,7 @@ impl Limits {
     }
 
     /// Whether requests are served without a token while the cluster can't agree on leases.
-    pub(super) fn prefers_serving(&self) -> bool {
+    pub(crate) fn prefers_serving(&self) -> bool {
         self.plan.tags.get("availability").is_some_and(|value| value == "prefer-serving")
     }
 }
@@ -64,7 +64,7 @@ impl Rate {
 
 /// A plan with this quota, for tests.
 #[cfg(test)]
-pub(super) fn trial_plan(quota: turnpike_model::rest::Quota) -> UsagePlan {
+pub(crate) fn trial_plan(quota: turnpike_model::rest::Quota) -> UsagePlan {
     UsagePlan {
         id: turnpike_model::id::UsagePlanId::new("plan"),
         name: "plan".to_owned(),

@@ -7,9 +7,9 @@ use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 use turnpike_cluster::{Cluster, Message};
 
-use super::calendar::{Calendar, Reading};
-use super::clocks::{ClockReplies, Offset};
-use super::day::Day;
+use super::days::calendar::{Calendar, Reading};
+use super::days::clocks::{ClockReplies, Offset};
+use super::days::day::Day;
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
 
 /// Timeout for an answer. A node that exceeds it has nothing to spare.
@@ -39,7 +39,7 @@ impl Message for AskClock {
 }
 
 /// Asks the other voters for their time.
-pub(super) async fn ask_clocks(cluster: &Cluster, reading: Reading) -> ClockReplies {
+pub(crate) async fn ask_clocks(cluster: &Cluster, reading: Reading) -> ClockReplies {
     let voters = cluster.roster().voter_ids();
     let asked = voters.iter().filter(|node| **node != cluster.id()).map(|&node| async move {
         let (theirs, day) = cluster.send(node, AskClock, REPLY_TIMEOUT).await.ok()?;
@@ -53,7 +53,7 @@ pub(super) async fn ask_clocks(cluster: &Cluster, reading: Reading) -> ClockRepl
 }
 
 /// Asks all other nodes to give back tokens that they can spare. Returns whether one did.
-pub(super) async fn recall(cluster: &Cluster, plan: &UsagePlanId, keys: &[&ApiKeyId]) -> bool {
+pub(crate) async fn recall(cluster: &Cluster, plan: &UsagePlanId, keys: &[&ApiKeyId]) -> bool {
     let others = &cluster.other_ids();
     let asked =
         keys.iter().map(|key| {
@@ -67,7 +67,7 @@ pub(super) async fn recall(cluster: &Cluster, plan: &UsagePlanId, keys: &[&ApiKe
 
 /// Answers other nodes. `give_back` gives back the tokens of a key that can be spared, and says
 /// whether there were any.
-pub(super) fn answer<F>(
+pub(crate) fn answer<F>(
     cluster: &Cluster,
     calendar: &Arc<Calendar>,
     give_back: impl Fn(UsagePlanId, ApiKeyId) -> F + Send + Sync + 'static,

@@ -13,18 +13,20 @@ use tokio::time::Instant;
 use turnpike_cluster::Cluster;
 
 use super::actor::{Close, Observe, Observed, PlanActor, Recall, Resume, Withdraw};
-use super::calendar::Calendar;
 use super::cluster_store::ClusterStore;
+use super::days::calendar::Calendar;
+use super::days::open_day;
 use super::handle::PlanHandle;
 use super::inbox::PlanInbox;
-use super::key_access::{KeyAccess, PlanKey};
-use super::key_lookup::{Found, find};
-use super::last_use::{self, KeyUses, UseTracker};
-use super::leases::{MAX_RESERVES, revoke_tokens};
+use super::keys::key_access::{KeyAccess, PlanKey};
+use super::keys::key_lookup::{Found, find};
+use super::keys::last_use::{self, KeyUses, UseTracker};
 use super::limits::Limits;
-use super::local_quota::LocalQuota;
-use super::usage_changes::CLOSE_TIMEOUT;
-use super::{leftovers, open_day, peers};
+use super::peers;
+use super::quota::leases::{MAX_RESERVES, revoke_tokens};
+use super::quota::leftovers;
+use super::quota::local_quota::LocalQuota;
+use super::quota::usage_changes::CLOSE_TIMEOUT;
 use turnpike_catalog::{Catalog, ChangeListener, QuotaBalance, keys};
 use turnpike_model::id::{ApiId, ApiKeyId, StageName, UsagePlanId};
 use turnpike_model::rest::{HolderValue, UsagePlan};
@@ -135,7 +137,7 @@ impl PlanRegistry {
     }
 
     /// The catalog and the cluster.
-    pub(super) fn store(&self) -> &ClusterStore {
+    pub(crate) fn store(&self) -> &ClusterStore {
         &self.shared.store
     }
 

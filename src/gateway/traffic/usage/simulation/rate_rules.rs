@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep};
 use turnpike_observe::clock::Clock;
 use turnpike_waf::{RateKey, RateRule, Rates};
 
-use crate::usage::rule_counts::{Exchange, Network, RuleCounts, View};
+use crate::usage::rates::rule_counts::{Exchange, Network, RuleCounts, View};
 
 const CALLER: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
 /// Time in which all pending reports arrive.

@@ -12,12 +12,12 @@ use rand::{Rng, SeedableRng};
 use tokio::task::{LocalSet, spawn_local};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::usage::draw_messages::{DrawFailure, DrawThrottle, Drawn, Visit};
 use crate::usage::limits::Rate;
-use crate::usage::local_tokens::{LocalTokens, REQUEST_TIMEOUT, Shortage};
-use crate::usage::refill_time::RefillTime;
-use crate::usage::shared_bucket::SharedBucket;
-use crate::usage::shared_throttle::{Owners, SharedThrottle};
+use crate::usage::rates::draw_messages::{DrawFailure, DrawThrottle, Drawn, Visit};
+use crate::usage::rates::local_tokens::{LocalTokens, REQUEST_TIMEOUT, Shortage};
+use crate::usage::rates::refill_time::RefillTime;
+use crate::usage::rates::shared_bucket::SharedBucket;
+use crate::usage::rates::shared_throttle::{Owners, SharedThrottle};
 
 /// Duration of a run.
 const DURATION: Duration = Duration::from_secs(30);

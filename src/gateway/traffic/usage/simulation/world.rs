@@ -17,8 +17,8 @@ use tokio::task::{JoinHandle, spawn_local};
 use tokio::time::Instant;
 
 use super::node::{Node, NodeStore};
-use crate::usage::leftovers::Leftover;
 use crate::usage::limits::{Limits, trial_plan};
+use crate::usage::quota::leftovers::Leftover;
 use turnpike_catalog::{Edit, Proposal, TestCatalog, keys};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
 use turnpike_model::rest::usage::{Record, Window};

@@ -1,0 +1,174 @@
+//! The messages with which a node draws tokens from the owner of a shared bucket.
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
+use turnpike_cluster::Message;
+
+use super::local_tokens::LocalTokens;
+use super::shared_bucket::{Draw, LastLevel, SharedBucket, TOKEN_LIFETIME};
+use crate::usage::limits::Rate;
+
+/// Asks a bucket's owner for tokens.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct DrawTokens {
+    pub(crate) bucket: String,
+    /// Tokens that the asking node has not spent.
+    held: u64,
+    pub(crate) wanted: u64,
+    pub(crate) rate: Rate,
+    /// Whether requests are served where no majority can be reached.
+    pub(crate) prefers_serving: bool,
+    /// The owner's process that tokens were drawn from last, and the level that was left.
+    last_level: Option<(u64, LastLevel)>,
+}
+
+/// Asks for the tokens of a throttle. Nodes of 0.2.0 do not know this message.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct DrawThrottle {
+    pub(crate) tokens: DrawTokens,
+    /// Requests that wait for this draw, and spend their tokens immediately.
+    pub(crate) waiting: u64,
+    /// Requests that have passed on the node's reserve.
+    pub(crate) unreported: u64,
+}
+
+/// The tokens that an owner gives.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct Drawn {
+    tokens: u64,
+    /// Delay before asking again.
+    retry_after: Duration,
+    /// The owner's process.
+    process: u64,
+    /// The level that is left.
+    level: f64,
+}
+
+/// Why a draw got no response.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum DrawFailure {
+    Unreachable,
+    /// The owner's release does not know the message.
+    Unsupported,
+}
+
+impl Message for DrawTokens {
+    const NAME: &'static str = "usage/draw";
+    type Reply = Drawn;
+}
+
+impl Message for DrawThrottle {
+    const NAME: &'static str = "throttle/draw";
+    type Reply = Drawn;
+}
+
+/// The owner's circumstances when a node draws.
+#[derive(Clone, Copy)]
+pub(crate) struct Visit {
+    /// The node that draws.
+    pub(crate) node: u64,
+    /// The owner's process.
+    pub(crate) process: u64,
+    /// The share of the rate that the owner's side of a partition has.
+    pub(crate) share: f64,
+    pub(crate) now: Duration,
+}
+
+impl DrawTokens {
+    /// A request for no tokens, which shows whether a member serves draws.
+    pub(crate) fn probe() -> Self {
+        Self {
+            bucket: String::new(),
+            held: 0,
+            wanted: 0,
+            rate: Rate { per_second: 0.0, burst: 0 },
+            prefers_serving: false,
+            last_level: None,
+        }
+    }
+
+    /// The next request for these tokens.
+    pub(crate) fn next(local: &LocalTokens, now: u64) -> Self {
+        let lasted = now.saturating_sub(local.drawn.load(Ordering::Relaxed));
+        let last_level = local
+            .last_level
+            .lock()
+            .map(|(process, level, seen)| (process, LastLevel { level, age: seen.elapsed() }));
+        Self {
+            bucket: local.bucket.clone(),
+            held: local.tokens.load(Ordering::Acquire),
+            wanted: local.next_draw(Duration::from_nanos(lasted)),
+            rate: local.rate,
+            prefers_serving: local.prefers_serving.load(Ordering::Relaxed),
+            last_level,
+        }
+    }
+
+    /// Serves the request on the owner.
+    pub(crate) fn serve(&self, bucket: &mut SharedBucket, visit: Visit) -> Drawn {
+        let (tokens, retry_after) = bucket.draw(&self.draw(visit), visit.share, visit.now);
+        Drawn { tokens, retry_after, process: visit.process, level: bucket.level() }
+    }
+
+    fn draw(&self, visit: Visit) -> Draw {
+        let elsewhere = self.last_level.filter(|(process, _)| *process != visit.process);
+        Draw {
+            node: visit.node,
+            held: self.held,
+            wanted: self.wanted,
+            rate: self.rate,
+            elsewhere: elsewhere.map(|(_, level)| level),
+        }
+    }
+}
+
+impl DrawThrottle {
+    /// Serves the request on the owner.
+    pub(crate) fn serve(&self, bucket: &mut SharedBucket, visit: Visit) -> Drawn {
+        // An empty draw refills the bucket first. A refill after the deduction would undo it.
+        bucket.draw(&Draw { wanted: 0, ..self.tokens.draw(visit) }, visit.share, visit.now);
+        bucket.deduct(self.unreported);
+        let drawn = self.tokens.serve(bucket, visit);
+        bucket.mark_spent(visit.node, self.waiting);
+        drawn
+    }
+}
+
+impl Drawn {
+    /// Stores the result of a draw that started at `before`.
+    pub(crate) fn add_to(&self, local: &LocalTokens, before: u64, now: u64) {
+        // Tokens count from the request, but must not have expired on a very slow way back.
+        let usable = now.saturating_sub(TOKEN_LIFETIME.as_nanos() as u64 / 2);
+        local.drawn.store(before.max(usable), Ordering::Release);
+        local.round_trip.store(now.saturating_sub(before), Ordering::Relaxed);
+        local.tokens.fetch_add(self.tokens, Ordering::AcqRel);
+        let delay = u64::try_from(self.retry_after.as_nanos()).unwrap_or(u64::MAX);
+        local.empty_until.store(now.saturating_add(delay), Ordering::Release);
+        *local.last_level.lock() = Some((self.process, self.level, Instant::now()));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Nodes of earlier releases send rate and burst as fields of their own.
+    #[test]
+    fn a_rate_is_sent_as_its_fields() {
+        let level = LastLevel { level: 0.5, age: Duration::from_millis(7) };
+        let ask = DrawTokens {
+            bucket: "plan/key/".to_owned(),
+            held: 1,
+            wanted: 2,
+            rate: Rate { per_second: 2.5, burst: 9 },
+            prefers_serving: true,
+            last_level: Some((3, level)),
+        };
+        let flat = ("plan/key/", 1_u64, 2_u64, 2.5, 9_i64, true, Some((3_u64, 0.5, level.age)));
+        let bytes = bincode::serialize(&ask).expect("a message");
+        assert_eq!(bytes, bincode::serialize(&flat).expect("a message"));
+    }
+}
