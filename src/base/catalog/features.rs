@@ -71,6 +71,7 @@ features! {
         BEHAVIOR_0_5 = "the behavior version 0.5",
         LITERAL_PATHS = "the tag turnpike:paths",
         STREAM_LIFETIMES = "the tag turnpike:max-stream-seconds",
+        USAGE_REPORTS = "reports of usage",
     }
 }
 

@@ -6,7 +6,6 @@
 
 mod api_keys;
 mod backup_secrets;
-mod backup_usage;
 mod blobs;
 mod budget;
 mod change_listener;
@@ -20,12 +19,12 @@ mod keyring;
 pub mod keys;
 mod origins;
 mod outdated;
-mod quota_balances;
 mod revisions;
 mod sealed;
 #[cfg(feature = "test-util")]
 mod test_catalog;
 mod transfer;
+pub mod usage;
 mod witness;
 
 use std::collections::HashSet;
@@ -48,12 +47,12 @@ pub use guarded::{Backend, Guarded, GuardedChange};
 pub use keyring::{OperatorKeyError, OperatorKeys, Protection};
 pub use keys::{Key, Prefix};
 pub use outdated::{OutdatedSecret, SecretWalk};
-pub use quota_balances::{Balances, MeasuredUsage, QuotaBalance};
 pub use revisions::Stamp;
 pub use sealed::{DataKeyId, Sealed};
 #[cfg(feature = "test-util")]
 pub use test_catalog::{Proposal, TestCatalog};
 pub use transfer::ExportedPage;
+pub use usage::{Balances, MeasuredUsage, QuotaBalance};
 pub use witness::{Witness, witnessed};
 
 use keyring::Keyring;

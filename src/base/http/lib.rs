@@ -26,6 +26,7 @@ mod uri;
 pub mod usage;
 
 pub use body::{Body, BodyError, ByteStream, MAX_UNCOUNTED, time_earned};
+pub use event_loop::outbox::end_of_turn;
 pub use headers::{AsFieldValue, FieldValue, Headers, Key, Known, Name, cookie};
 pub use presence::Presence;
 pub use reply::Reply;

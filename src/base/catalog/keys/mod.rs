@@ -64,6 +64,10 @@
 //! | `usageplans/{plan}/joined` | the id of the API key that was added to the plan last |
 //! | `usageplans/{plan}/keys/{key}` | the membership of an API key in the plan |
 //! | `usage/{plan}/{key}/{year}-{month}` | the key's usage of the plan, by days |
+//! | `usage/{plan}/{key}/@leases` | the key's exceptions to the plan's allowances |
+//! | `usage/{plan}/@allowances` | what each seat may admit for a key before it has to report |
+//! | `usage/@seats` | the nodes that may have unreported counts |
+//! | `usage/@receipt-{seat}` | the outcome of a seat's latest report |
 //! | `migrations/{source}/records/{name}` | the record of a resource that `turnpike migrate` has copied |
 //! | `migrations/{source}/usage/{plan}/{key}/{month}` | the part of a key's usage that was imported |
 //! | `openday` | the current quota day |

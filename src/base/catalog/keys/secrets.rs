@@ -74,6 +74,7 @@ pub fn is_own(key: &str) -> bool {
         || key == super::throttling().as_str()
         || key == super::origins().as_str()
         || key.starts_with(INVOCATIONS)
+        || super::is_usage_permission(key)
 }
 
 /// Whether a cluster may hold a document before a backup is restored into it. The data keys of the

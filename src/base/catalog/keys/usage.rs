@@ -44,7 +44,7 @@ keys! {
     usage_of_plan(plan: &UsagePlanId) -> Key<Usage> = "usage/{plan}";
     /// The months of an API key's usage in a plan.
     usage_of(plan: &UsagePlanId, key: &ApiKeyId) -> Prefix<Usage> = "usage/{plan}/{key}/";
-    /// The current quota day, which all leases depend on.
+    /// The current quota day.
     open_day() -> Key<OpenDay> = "openday";
     /// The scope of throttles, and the account's limit.
     throttling() -> Key<Throttling> = "throttling";
@@ -76,7 +76,7 @@ pub fn parse_usage_plan(key: &str) -> Option<(UsagePlanId, Option<ApiKeyId>)> {
 
 /// Parses the key of a usage document: the plan and the API key.
 pub fn parse_usage(key: &str) -> Option<(UsagePlanId, ApiKeyId)> {
-    let mut parts = key.strip_prefix("usage/")?.split('/');
+    let mut parts = key.strip_prefix("usage/").filter(|_| !is_usage_permission(key))?.split('/');
     Some((UsagePlanId::new(parts.next()?), ApiKeyId::new(parts.next()?)))
 }
 
@@ -85,6 +85,31 @@ pub fn parse_usage(key: &str) -> Option<(UsagePlanId, ApiKeyId)> {
 pub fn usage(plan: &UsagePlanId, key: &ApiKeyId, day: Date) -> Key<Usage> {
     let (year, month) = (day.year(), u8::from(day.month()));
     Key::new(format!("usage/{}/{}/{year:04}-{month:02}", part(plan), part(key)))
+}
+
+/// The seats of all nodes.
+pub fn seats<T>() -> Key<T> {
+    Key::new("usage/@seats".to_owned())
+}
+
+/// The receipt for a seat's latest report.
+pub fn receipt<T>(seat: u64) -> Key<T> {
+    Key::new(format!("usage/@receipt-{seat}"))
+}
+
+/// The seats' allowances in a plan.
+pub fn allowances<T>(plan: &UsagePlanId) -> Key<T> {
+    Key::new(format!("usage/{}/@allowances", part(plan)))
+}
+
+/// The leases of an API key in a plan.
+pub fn leases<T>(plan: &UsagePlanId, key: &ApiKeyId) -> Key<T> {
+    Key::new(format!("usage/{}/{}/@leases", part(plan), part(key)))
+}
+
+/// Whether a document is about the seats of this cluster's nodes. It means nothing in another cluster.
+pub fn is_usage_permission(key: &str) -> bool {
+    key.starts_with("usage/") && key.contains("/@")
 }
 
 /// Beginnings of the keys of all documents that nodes write when keys with a quota are used.

@@ -101,7 +101,7 @@ pub(crate) fn give_back(mut buffer: Vec<u8>) {
 }
 
 /// Waits until the tasks that are ready now have run. Unlike `yield_now`, it makes no system call.
-pub(crate) async fn end_of_turn() {
+pub async fn end_of_turn() {
     let mut has_waited = false;
     poll_fn(|task| {
         if std::mem::replace(&mut has_waited, true) {

@@ -21,8 +21,8 @@ const MAX_FORMER_NODES: usize = 32;
 pub struct Usage {
     /// Day of the month → usage; days without usage are absent.
     pub days: BTreeMap<u8, Day>,
-    /// The number of each node's latest batch of usage, by node ID. A node recognizes by it whether a
-    /// batch was committed.
+    /// The number of each node's latest batch of usage, by node ID. Only nodes before 0.5.0 use this
+    /// field and the next two.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub posted: BTreeMap<u64, u64>,
     /// The same for leases.
@@ -65,7 +65,7 @@ pub struct Crossed {
 /// The usage of one day.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Day {
-    /// Requests that were served, or leased to a node that may serve them.
+    /// Requests that were admitted. Nodes before 0.5.0 also add the tokens that they lease.
     pub used: u64,
     /// Requests added to the quota of the period that contains this day; negative if some were
     /// removed.

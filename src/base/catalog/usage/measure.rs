@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use turnpike_cluster::{MemberState, Message, NodeId};
 
-use super::{Catalog, Documents, Error, keys};
+use crate::{Catalog, Documents, Error, keys};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
 use turnpike_model::rest::UsagePlan;
 use turnpike_model::rest::usage::{Record, Window, date};
@@ -113,6 +113,21 @@ struct Resume(AskReturn);
 impl Message for Resume {
     const NAME: &'static str = "usage/resume";
     type Reply = ();
+}
+
+/// Asks a node to report its counts now: those of some keys in a plan, or all. The reply says whether
+/// everything that it had admitted for them before is committed. Nodes before 0.5.0 do not know it.
+#[derive(Serialize, Deserialize)]
+pub struct AskReport {
+    /// The plan and its keys.
+    pub only: Option<(UsagePlanId, Vec<ApiKeyId>)>,
+    /// The time after which the node replies even if it has not finished.
+    pub within: Duration,
+}
+
+impl Message for AskReport {
+    const NAME: &'static str = "usage/flush";
+    type Reply = bool;
 }
 
 impl Catalog {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::LocalBoxFuture;
 
-use super::{Catalog, Document, Error, keys};
+use crate::{Catalog, Document, Error, keys};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
 use turnpike_model::rest::Usage;
 use turnpike_model::rest::usage::{Day, Window, date, month};

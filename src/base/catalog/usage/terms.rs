@@ -1,0 +1,105 @@
+//! What all keys of a plan have in common on one day: the quota's period, and the seats' allowances.
+
+use std::collections::BTreeMap;
+
+use time::Date;
+use turnpike_cluster::NodeId;
+
+use super::seats::{Allowances, SeatId, Seats};
+use crate::{Documents, Error, keys};
+use turnpike_model::id::UsagePlanId;
+use turnpike_model::rest::usage::{Window, date};
+use turnpike_model::rest::{QuotaPeriod, UsagePlan};
+
+/// A quota divided by this number is the largest allowance, and thus what one lost seat withholds.
+pub const ALLOWANCE_DIVISOR: u64 = 100;
+/// A seat that is down cannot follow a lowered quota. If its allowance exceeds the quota divided by this
+/// number, it counts as an allowance of the new quota. Otherwise, it could block all keys.
+const OUTDATED_DIVISOR: u64 = 10;
+const SECONDS_OF_DAY: i64 = 86_400;
+
+/// The date of a day since 1970.
+pub fn date_of(day: u32) -> Date {
+    date(i64::from(day) * SECONDS_OF_DAY)
+}
+
+/// A date in days since 1970.
+pub fn day_of(date: Date) -> u32 {
+    u32::try_from(date.midnight().assume_utc().unix_timestamp() / SECONDS_OF_DAY).unwrap_or(0)
+}
+
+/// The terms of one plan.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Terms {
+    /// The plan.
+    pub plan: UsagePlanId,
+    /// The amount that the quota allows in the period, without grants.
+    pub limit: Option<u64>,
+    /// The open day, in days since 1970; zero if no day was opened yet.
+    pub today: u32,
+    /// The first day of the quota's period.
+    pub first_day: u32,
+    /// The last day of the quota's period.
+    pub last_day: u32,
+    /// The period up to the open day.
+    pub(super) elapsed: Window,
+    /// The seats that may have unreported counts in the period.
+    pub(super) shares: BTreeMap<SeatId, Share>,
+    /// The sum of all allowances, and of those whose seats are down.
+    pub(super) sums: (i128, i128),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) struct Share {
+    pub(super) allowance: u64,
+    pub(super) is_down: bool,
+    pub(super) is_lost: bool,
+}
+
+impl Terms {
+    /// Computes the terms. `down` lists the members that are known not to respond.
+    pub fn new(
+        plan: &UsagePlan,
+        today: u32,
+        seats: &Seats,
+        allowances: &Allowances,
+        down: &[NodeId],
+    ) -> Self {
+        let period = plan.quota.map_or(QuotaPeriod::Day, |it| it.period).window(date_of(today));
+        let limit = plan.quota.map(|quota| quota.allowance(period));
+        let (first_day, last_day) = (day_of(period.first), day_of(period.last));
+        let (mut shares, mut sums) = (BTreeMap::new(), (0, 0));
+        for (id, seat) in seats.0.iter().filter(|(_, seat)| seat.last_day() >= first_day) {
+            let is_lost = seat.lost.is_some();
+            let is_down = is_lost || down.contains(&seat.node);
+            let allowance = match (allowances.0.get(id).copied().unwrap_or(0), limit) {
+                (amount, Some(limit)) if is_down && amount > limit / OUTDATED_DIVISOR => {
+                    limit / ALLOWANCE_DIVISOR
+                }
+                (amount, _) => amount,
+            };
+            sums.0 += i128::from(allowance);
+            sums.1 += if is_down { i128::from(allowance) } else { 0 };
+            shares.insert(*id, Share { allowance, is_down, is_lost });
+        }
+        let elapsed = Window { last: date_of(today), ..period };
+        Self { plan: plan.id.clone(), limit, today, first_day, last_day, elapsed, shares, sums }
+    }
+
+    /// Reads the terms of the open day.
+    pub fn read(
+        documents: &Documents<'_>,
+        plan: &UsagePlan,
+        down: &[NodeId],
+    ) -> Result<Self, Error> {
+        let today = documents.get(&keys::open_day())?.map_or(0, |open| open.value.day);
+        let seats = documents.get(&keys::seats())?.map(|it| it.value).unwrap_or_default();
+        let allowances = documents.get(&keys::allowances(&plan.id))?.map(|it| it.value);
+        Ok(Self::new(plan, today, &seats, &allowances.unwrap_or_default(), down))
+    }
+
+    /// A seat's allowance for each key.
+    pub fn allowance(&self, seat: SeatId) -> u64 {
+        self.shares.get(&seat).map_or(0, |share| share.allowance)
+    }
+}
