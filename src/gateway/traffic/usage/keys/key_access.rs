@@ -1,7 +1,5 @@
 //! What an API key may do: its use of a plan on this node, and its access to one stage.
 
-use std::collections::HashMap;
-use std::fmt;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -14,13 +12,12 @@ use crate::usage::allowance::Allowance;
 use crate::usage::days::calendar::Calendar;
 use crate::usage::days::day::Day;
 use crate::usage::handle::PlanHandle;
-use crate::usage::limits::{Limits, Rate};
+use crate::usage::limits::Limits;
 use crate::usage::quota::balance::Account;
 use crate::usage::quota::leased_tokens::Taken;
 use crate::usage::quota::local_quota::LocalQuota;
-use crate::usage::rates::local_tokens::{LocalTokens, Shortage};
+use crate::usage::rates::key_rates::{Exceeded, KeyRates, StageRates};
 use crate::usage::rates::rate_limiter::RateLimiter;
-use crate::usage::rates::shared_bucket::TOKEN_LIFETIME;
 use crate::usage::rates::waiters::Waiter;
 use turnpike_catalog::{Catalog, keys};
 use turnpike_model::id::{ApiId, ApiKeyId, StageName, UsagePlanId};
@@ -48,8 +45,7 @@ pub(crate) struct PlanKey {
     is_gone: AtomicBool,
     /// When requests wait for tokens again, by the calendar.
     skip_wait_until: AtomicU64,
-    /// The tokens of the key's own rate, which has no method, and of its rates for single methods.
-    rates: Mutex<HashMap<Option<StageMethod>, Arc<LocalTokens>>>,
+    rates: KeyRates,
     granted: Mutex<Vec<Weak<KeyAccess>>>,
     plan: PlanHandle,
     calendar: Arc<Calendar>,
@@ -57,27 +53,11 @@ pub(crate) struct PlanKey {
     catalog: Catalog,
 }
 
-/// A method of a stage.
-#[derive(Clone, PartialEq, Eq, Hash)]
-struct StageMethod {
-    api: ApiId,
-    stage: StageName,
-    path: String,
-    verb: Verb,
-}
-
-impl fmt::Display for StageMethod {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}/{} {}", self.api, self.stage, self.verb, self.path)
-    }
-}
-
 /// What an API key may do at one stage, by its usage plan. Valid until the key or the plan changes.
 pub struct KeyAccess {
     plan_key: Arc<PlanKey>,
     value: String,
-    rate: Option<Arc<LocalTokens>>,
-    method_rates: Vec<(String, Verb, Arc<LocalTokens>)>,
+    rates: StageRates,
     reports_limits: bool,
     linked: Option<LinkedKey>,
     tracker: Option<UseTracker>,
@@ -93,17 +73,6 @@ const EXPIRING: u8 = 2;
 pub(crate) struct LinkedKey {
     pub(crate) id: ApiKeyId,
     pub(crate) link: KeyLink,
-}
-
-/// The rate that a request exceeds. Answered with 429.
-#[derive(Debug, PartialEq)]
-pub struct Exceeded {
-    /// Requests per second that are let through.
-    pub rate: f64,
-    /// Requests that are let through at once.
-    pub burst: i64,
-    /// Whether the caller or the cluster is at fault.
-    pub shortage: Shortage,
 }
 
 /// Why a request could not be counted against a quota.
@@ -129,7 +98,7 @@ impl PlanKey {
             quota: Arc::new(quota),
             is_gone: AtomicBool::new(false),
             skip_wait_until: AtomicU64::new(0),
-            rates: Mutex::default(),
+            rates: KeyRates::default(),
             granted: Mutex::default(),
             plan,
             calendar,
@@ -148,18 +117,11 @@ impl PlanKey {
         stage: &StageName,
     ) -> Arc<KeyAccess> {
         let limits = self.quota.limits.load_full();
-        let rate = limits.rate().map(|rate| self.tokens(None, rate));
-        let methods = limits.methods(api, stage).into_iter().map(|(path, verb, rate)| {
-            let (api, stage) = (api.clone(), stage.clone());
-            let method = StageMethod { api, stage, path: path.clone(), verb };
-            (path, verb, self.tokens(Some(method), rate))
-        });
         let expires = linked.as_ref().is_some_and(|key| key.link.expires.is_some());
         let access = Arc::new(KeyAccess {
             plan_key: Arc::clone(self),
             value: value.to_owned(),
-            rate,
-            method_rates: methods.collect(),
+            rates: self.rates.at_stage(&limits, &self.quota.key, api, stage),
             reports_limits: limits.plan.reports_limits(),
             linked,
             tracker,
@@ -169,23 +131,6 @@ impl PlanKey {
         granted.retain(|access| access.strong_count() > 0);
         granted.push(Arc::downgrade(&access));
         access
-    }
-
-    /// The tokens of the key's own rate, or of its rate for a method.
-    fn tokens(&self, method: Option<StageMethod>, rate: Rate) -> Arc<LocalTokens> {
-        let limits = self.quota.limits.load();
-        let name = method.as_ref().map_or_else(String::new, |method| method.to_string());
-        let new = || {
-            let bucket = format!("{}/{}/{name}", limits.plan.id, self.quota.key);
-            Arc::new(LocalTokens::new(bucket, rate))
-        };
-        let mut rates = self.rates.lock();
-        let known = rates.entry(method).or_insert_with(new);
-        if known.rate != rate {
-            *known = new();
-        }
-        known.prefers_serving.store(limits.prefers_serving(), Ordering::Relaxed);
-        Arc::clone(known)
     }
 
     /// Revokes all access that was granted: it has to be looked up again.
@@ -355,32 +300,12 @@ impl KeyAccess {
 
     /// The state of the rate limit for a method, estimated from this node's latest draw.
     pub(crate) fn rate_allowance(&self, resource: &str, verb: Verb) -> Option<Allowance> {
-        let local = self.tokens(resource, verb)?;
-        let last = local.last_level.lock().map(|(_, level, seen)| (level, seen.elapsed()));
-        let (level, age) = last.unwrap_or_default();
-        let held = if age < TOKEN_LIFETIME { local.tokens.load(Ordering::Acquire) } else { 0 };
-        Some(Allowance::of_rate(local.rate, level + held as f64, age))
+        self.rates.allowance(resource, verb)
     }
 
-    /// The tokens of the rate limit that applies to a method.
-    #[inline]
-    fn tokens(&self, resource: &str, verb: Verb) -> Option<&Arc<LocalTokens>> {
-        let of_method =
-            self.method_rates.iter().find(|(path, of, _)| *of == verb && path == resource);
-        of_method.map(|(_, _, tokens)| tokens).or(self.rate.as_ref())
-    }
-
-    /// Takes a token of the method's rate if the plan has one for it, else of the key's own.
-    /// Source: docs/internals/aws/requests.md#throttling.
+    /// Takes a token of the rate limit that applies to a method.
     pub async fn pass(&self, resource: &str, verb: Verb) -> Result<(), Exceeded> {
-        let Some(tokens) = self.tokens(resource, verb) else { return Ok(()) };
-        let Err(shortage) = self.plan_key.limiter.take(tokens).await else { return Ok(()) };
-        let metrics = &self.plan_key.quota.limits.load().metrics;
-        match shortage {
-            Shortage::Limit => metrics.throttled(),
-            Shortage::Cluster => metrics.unavailable(),
-        }
-        Err(Exceeded { rate: tokens.rate.per_second, burst: tokens.rate.burst, shortage })
+        self.rates.pass(&self.plan_key.limiter, resource, verb).await
     }
 
     /// Counts a request against the quota, if the plan has one. Waits for a moment where this node

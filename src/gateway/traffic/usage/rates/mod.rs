@@ -9,6 +9,7 @@
 
 pub(super) mod candidates;
 pub(super) mod draw_messages;
+pub(super) mod key_rates;
 pub(super) mod local_tokens;
 pub(super) mod membership;
 pub(super) mod rate_limiter;

@@ -1,0 +1,107 @@
+//! The rate limits of one API key on this node: its own rate, and its rates for single methods.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use parking_lot::Mutex;
+
+use super::local_tokens::{LocalTokens, Shortage};
+use super::rate_limiter::RateLimiter;
+use super::shared_bucket::TOKEN_LIFETIME;
+use crate::usage::allowance::Allowance;
+use crate::usage::limits::{Limits, Rate};
+use turnpike_model::id::{ApiId, ApiKeyId, StageName};
+use turnpike_model::rest::Verb;
+
+/// The rate that a request exceeds. Answered with 429.
+#[derive(Debug, PartialEq)]
+pub struct Exceeded {
+    /// Requests per second that are let through.
+    pub rate: f64,
+    /// Requests that are let through at once.
+    pub burst: i64,
+    /// Whether the caller or the cluster is at fault.
+    pub shortage: Shortage,
+}
+
+/// A key's rates at all stages, sorted by the names of their buckets.
+#[derive(Default)]
+pub(crate) struct KeyRates(Mutex<Vec<Arc<LocalTokens>>>);
+
+/// A key's rates at one stage.
+pub(crate) struct StageRates {
+    own: Option<Arc<LocalTokens>>,
+    methods: Box<[(String, Verb, Arc<LocalTokens>)]>,
+    limits: Arc<Limits>,
+}
+
+impl KeyRates {
+    /// The rates that apply at a stage. Rates that have not changed keep their tokens.
+    pub(crate) fn at_stage(
+        &self,
+        limits: &Arc<Limits>,
+        key: &ApiKeyId,
+        api: &ApiId,
+        stage: &StageName,
+    ) -> StageRates {
+        // All releases must agree on a bucket's name.
+        let tokens = |method: &str, rate| {
+            self.tokens([limits.plan.id.as_str(), key.as_str(), method].join("/"), rate, limits)
+        };
+        let methods = limits.methods(api, stage).into_iter().map(|(path, verb, rate)| {
+            let tokens = tokens(&format!("{api}/{stage}/{verb} {path}"), rate);
+            (path, verb, tokens)
+        });
+        let own = limits.rate().map(|rate| tokens("", rate));
+        StageRates { own, methods: methods.collect(), limits: Arc::clone(limits) }
+    }
+
+    fn tokens(&self, bucket: String, rate: Rate, limits: &Limits) -> Arc<LocalTokens> {
+        let mut all = self.0.lock();
+        let found = all.binary_search_by(|known| known.bucket.cmp(&bucket));
+        let new = || Arc::new(LocalTokens::new(bucket, rate));
+        match found {
+            Ok(index) if all[index].rate == rate => {}
+            Ok(index) => all[index] = new(),
+            Err(index) => all.insert(index, new()),
+        }
+        let (Ok(index) | Err(index)) = found;
+        all[index].prefers_serving.store(limits.prefers_serving(), Ordering::Relaxed);
+        Arc::clone(&all[index])
+    }
+}
+
+impl StageRates {
+    /// The method's rate if the plan has one for it, else the key's own.
+    /// Source: docs/internals/aws/requests.md#throttling.
+    #[inline]
+    fn of(&self, resource: &str, verb: Verb) -> Option<&Arc<LocalTokens>> {
+        let of_method = self.methods.iter().find(|(path, of, _)| *of == verb && path == resource);
+        of_method.map(|(_, _, tokens)| tokens).or(self.own.as_ref())
+    }
+
+    /// The state of the rate limit for a method, estimated from this node's latest draw.
+    pub(crate) fn allowance(&self, resource: &str, verb: Verb) -> Option<Allowance> {
+        let local = self.of(resource, verb)?;
+        let last = local.last_level.lock().map(|(_, level, seen)| (level, seen.elapsed()));
+        let (level, age) = last.unwrap_or_default();
+        let held = if age < TOKEN_LIFETIME { local.tokens.load(Ordering::Acquire) } else { 0 };
+        Some(Allowance::of_rate(local.rate, level + held as f64, age))
+    }
+
+    /// Takes a token of the rate limit that applies to a method.
+    pub(crate) async fn pass(
+        &self,
+        limiter: &RateLimiter,
+        resource: &str,
+        verb: Verb,
+    ) -> Result<(), Exceeded> {
+        let Some(tokens) = self.of(resource, verb) else { return Ok(()) };
+        let Err(shortage) = limiter.take(tokens).await else { return Ok(()) };
+        match shortage {
+            Shortage::Limit => self.limits.metrics.throttled(),
+            Shortage::Cluster => self.limits.metrics.unavailable(),
+        }
+        Err(Exceeded { rate: tokens.rate.per_second, burst: tokens.rate.burst, shortage })
+    }
+}
