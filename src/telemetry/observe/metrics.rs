@@ -160,15 +160,17 @@ metrics! {
         "Quota leases that this node acquired, by usage plan.";
     QUOTA_WAITS: Counter "turnpike_quota_waits_total", &["plan"],
         "Requests that waited for a quota lease to be granted or denied, by usage plan.";
+    RATE_WAITS: Counter "turnpike_rate_waits_total", &["plan"],
+        "Requests that waited for another node to check a rate limit, by usage plan.";
     QUOTA_CROSSED: Counter "turnpike_quota_crossed_total", &["plan", "percent"],
-        "Number of times an API key reached 80 or 100 percent of its quota, based on this node's \
-         leases.";
+        "Number of times an API key reached 80 or 100 percent of its quota, counted by the node \
+         that recorded the usage.";
     QUOTA_STRANDED: Counter "turnpike_quota_stranded_total", &["plan"],
-        "Upper bound on the quota tokens lost when this node crashed, by usage plan. Counted when \
-         the node acquires its next lease for the same key.";
+        "Quota that was withheld for silent or lost nodes when this node first rejected a key for \
+         it, by usage plan.";
     PLANS_CUT_OFF: Gauge "turnpike_plans_cut_off", &[],
-        "Usage plans for which this node cannot acquire quota leases because it cannot reach a \
-         majority of the voters.";
+        "Usage plans in use whose counts this node cannot report, usually because it cannot reach \
+         a majority of the voters.";
     ROLLOUT_DECISIONS: Counter "turnpike_rollout_decisions_total", &["api", "stage", "action"],
         "Rollout decisions that this node made as the leader or recorded for an operator: \
          started, raised, held, set, paused, resumed, promoted, rolled-back, ended.";

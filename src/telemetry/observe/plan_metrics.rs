@@ -3,7 +3,7 @@
 use metrics::{Counter, counter, gauge};
 
 use super::metrics::{
-    LEASES, PLAN_REQUESTS, PLANS_CUT_OFF, QUOTA_CROSSED, QUOTA_STRANDED, QUOTA_WAITS,
+    LEASES, PLAN_REQUESTS, PLANS_CUT_OFF, QUOTA_CROSSED, QUOTA_STRANDED, QUOTA_WAITS, RATE_WAITS,
 };
 
 /// The counters of one usage plan.
@@ -16,6 +16,7 @@ pub struct PlanMetrics {
     unavailable: Counter,
     leases: Counter,
     waits: Counter,
+    rate_waits: Counter,
     stranded: Counter,
 }
 
@@ -32,6 +33,7 @@ impl PlanMetrics {
             unavailable: of("unavailable"),
             leases: counter!(LEASES.name, "plan" => plan.to_owned()),
             waits: counter!(QUOTA_WAITS.name, "plan" => plan.to_owned()),
+            rate_waits: counter!(RATE_WAITS.name, "plan" => plan.to_owned()),
             stranded: counter!(QUOTA_STRANDED.name, "plan" => plan.to_owned()),
         }
     }
@@ -72,7 +74,12 @@ impl PlanMetrics {
         self.waits.increment(1);
     }
 
-    /// Counts the tokens that a crash may have lost.
+    /// Counts a request that waited for another node to check its rate limit.
+    pub fn waited_for_rate(&self) {
+        self.rate_waits.increment(1);
+    }
+
+    /// Counts quota that is withheld for silent or lost nodes.
     pub fn stranded(&self, tokens: u64) {
         self.stranded.increment(tokens);
     }
@@ -84,7 +91,7 @@ impl PlanMetrics {
     }
 }
 
-/// Counts a plan in the gauge of those that are cut off from leases, until that is over or this is
+/// Counts a plan in the gauge of those that cannot report their counts, until that is over or this is
 /// dropped.
 #[derive(Default)]
 pub struct CutOff {
