@@ -20,6 +20,8 @@ pub(super) struct Arena {
     pub(super) baseline: Option<PathBuf>,
     /// Whether the loads train a profile-guided build.
     pub(super) is_training: bool,
+    /// Whether duels begin on new nodes, and so include the callers' first requests.
+    pub(super) is_cold: bool,
     /// The peers that are wanted and there.
     pub(super) peers: Vec<Peer>,
     /// The directory that they are in, as an absolute path.

@@ -72,7 +72,7 @@ impl Workload<'_> {
 
     async fn run(self, results: &mut Results) -> anyhow::Result<()> {
         let Workload { arena, job, .. } = self;
-        let ours = Box::pin(self.start(&arena.fixture.program)).await?;
+        let mut ours = Box::pin(self.start(&arena.fixture.program)).await?;
         results.first_uses.extend(self.introduce(&ours.side).await?);
         let duel = |peer, costs| Duel { job, title: self.title(), peer, costs };
         if let Some(program) = &arena.baseline {
@@ -87,7 +87,10 @@ impl Workload<'_> {
             results.duels.push(duel(OPEN, self.duel(&ours.side, &plain.side, arena.rounds).await?));
             return Ok(());
         }
-        for peer in arena.proxies(job) {
+        for (earlier, peer) in arena.proxies(job).enumerate() {
+            if arena.is_cold && earlier > 0 {
+                ours = Box::pin(self.start(&arena.fixture.program)).await?;
+            }
             let what = format!("{}, beside {}", self.title(), peer.name());
             let costs = results.unless_failed(&what, Box::pin(self.beside(peer, &ours)).await);
             results.duels.extend(costs.map(|costs| duel(peer.name(), costs)));
@@ -155,7 +158,7 @@ impl Workload<'_> {
 
     /// Sends each caller's first request to each node, and measures these requests.
     async fn introduce(self, side: &Side) -> anyhow::Result<Option<FirstUse>> {
-        if !self.kind.has_caller() {
+        if !self.kind.has_caller() || self.arena.is_cold {
             return Ok(None);
         }
         let (stopwatch, mut url) =
@@ -179,8 +182,8 @@ impl Workload<'_> {
     }
 
     async fn duel(self, ours: &Side, peer: &Side, rounds: u32) -> anyhow::Result<Costs> {
-        if self.kind.has_caller() {
-            // Leases and caches adapt to the callers first.
+        if self.kind.has_caller() && !self.arena.is_cold {
+            // Rate limits and caches adapt to the callers first.
             self.arena.duel(ours, peer, rounds).await?;
         }
         self.arena.duel(ours, peer, rounds).await

@@ -77,6 +77,10 @@ pub(crate) struct Options {
     /// Duration of a round, in seconds
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..=10))]
     seconds: Option<u64>,
+    /// Include the callers' first requests: measure one round of this duration, without a warm-up
+    #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=250))]
+    #[arg(conflicts_with_all = ["quick", "rounds", "seconds", "baseline"])]
+    cold: Option<u64>,
 }
 
 /// Runs the jobs, and saves the results after each. Fails at the end if one has failed; a missed
@@ -119,12 +123,14 @@ async fn arena(options: &Options, results: &mut Results) -> anyhow::Result<Arena
     }
     let (rounds, seconds) = if options.quick { (5, 1) } else { (9, 3) };
     let (rounds, seconds) = (options.rounds.unwrap_or(rounds), options.seconds.unwrap_or(seconds));
+    let (rounds, seconds) = options.cold.map_or((rounds, seconds), |seconds| (1, seconds));
     results.round_seconds = seconds;
     let (baseline, is_training) = (options.baseline.clone(), options.training);
     Ok(Arena {
         fixture,
         baseline,
         is_training,
+        is_cold: options.cold.is_some(),
         peers,
         peers_in,
         rounds,
