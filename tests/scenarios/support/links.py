@@ -1,12 +1,13 @@
 """Nodes behind relays that add delay and limit bandwidth."""
 
 import contextlib
+import os
 import pathlib
 import subprocess
 
 from conftest import BINARY, Node, eventually, free_port
 
-BENCH = pathlib.Path(BINARY).with_name("turnpike-bench")
+BENCH = os.environ.get("TURNPIKE_BENCH") or pathlib.Path(BINARY).with_name("turnpike-bench")
 
 
 def relay_to(node, stack, round_trip_ms, megabits):
@@ -24,12 +25,13 @@ def relay_to(node, stack, round_trip_ms, megabits):
 
 
 @contextlib.contextmanager
-def distant_nodes(directory, round_trip_ms, megabits):
+def distant_nodes(directory, round_trip_ms, megabits, **options):
     """Three voters with long round trips between them."""
     started = []
     with contextlib.ExitStack() as stack:
         for number in (1, 2, 3):
-            node = Node(directory, number, join=started[0].address("cluster") if started else None)
+            join = started[0].address("cluster") if started else None
+            node = Node(directory, number, join=join, **options)
             node.start("--advertise", relay_to(node, stack, round_trip_ms, megabits))
             stack.callback(node.kill)
             started.append(node.wait_ready())
