@@ -1,5 +1,6 @@
 //! Calls to a node, signed as any AWS client signs them.
 
+use std::cell::RefCell;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,6 +15,7 @@ use tokio::sync::OnceCell;
 use super::output;
 use turnpike_aws::client::{Scope, Session};
 use turnpike_aws::protocol::{JSON_1_1, Request, ServiceError, query};
+use turnpike_catalog::usage::INCOMPLETE;
 use turnpike_control::{PublicUrl, WAS_SAVED};
 use turnpike_http::client::{Proxy, builder, plain_builder};
 use turnpike_identity::sigv4::{self, Credentials};
@@ -94,6 +96,8 @@ pub(super) struct Remote {
     service: &'static str,
     clock: Clock,
     status: OnceCell<Value>,
+    /// The last warning about incomplete usage. Every page of a report repeats it.
+    incomplete: RefCell<String>,
 }
 
 impl Remote {
@@ -124,6 +128,7 @@ impl Remote {
             service: "apigateway",
             clock: Clock::system(),
             status: OnceCell::new(),
+            incomplete: RefCell::default(),
         })
     }
 
@@ -275,7 +280,10 @@ impl Remote {
         if status.is_success() {
             let warnings = response.headers().get_all("x-turnpike-warning");
             for warning in warnings.iter().filter_map(|value| value.to_str().ok()) {
-                if warning.starts_with(WAS_SAVED) {
+                if warning.starts_with(WAS_SAVED)
+                    || (warning.starts_with(INCOMPLETE)
+                        && self.incomplete.replace(warning.to_owned()) != warning)
+                {
                     output::mention(format!("warning: {warning}"));
                 }
             }

@@ -104,15 +104,23 @@ pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
         None => all(&remote, "/usageplans?", "item").await?,
     };
     let days = format!("startDate={}&endDate={}", from.format(DATE)?, to.format(DATE)?);
-    let mut rows = Vec::new();
+    let (mut rows, mut withheld) = (Vec::new(), Vec::new());
     for plan in plans {
         // The keys that used something of the plan, with their days.
         let target = format!("/_turnpike/usage/{}?{days}&", encoded(text(&plan["id"])));
         for key in all(&remote, &target, "keys").await? {
-            rows.extend(rows_of(&plan, &key, from));
+            let own = rows_of(&plan, &key, from);
+            if let (Some(row), Some(amount @ 1..)) = (own.first(), key["withheld"].as_u64()) {
+                withheld.push(vec![row[0].clone(), row[3].clone(), amount.to_string()]);
+            }
+            rows.extend(own);
         }
     }
-    print(&rows, report.output)
+    print(&rows, report.output)?;
+    if report.output == Output::Table && !withheld.is_empty() {
+        output::say(format!("\n{}", output::table(&["PLAN", "KEY", "WITHHELD"], &withheld)));
+    }
+    Ok(())
 }
 
 /// A key's rows: one for each day on which it used something.

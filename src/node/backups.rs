@@ -40,7 +40,11 @@ pub(super) async fn send(shared: &Shared, call: &Call) -> Result<HttpResponse, E
         ))
     })?;
     let made = u64::try_from(shared.clock.seconds()).unwrap_or_default();
-    let usage = shared.control.catalog.usage_without_leases(shared.clock.seconds()).await;
+    let usage = shared.control.catalog.usage_for_backup(shared.clock.seconds()).await;
+    // An unreadable document must not prevent a backup.
+    let (usage, gaps) = usage
+        .inspect_err(|error| tracing::warn!(%error, "failed to collect the usage for a backup"))
+        .unwrap_or_default();
     let backup = shared.cluster.backup_with(made, format, usage).await.map_err(|error| match error {
         BackupError::Read(_) => Error::unavailable(error_chain(&error)),
         BackupError::Restoring => Error::conflict(error.to_string()),
@@ -57,7 +61,8 @@ pub(super) async fn send(shared: &Shared, call: &Call) -> Result<HttpResponse, E
         documents = backup.header().documents,
         "sending a backup"
     );
-    let answer = Answer { content_type: "application/octet-stream", ..Answer::empty(200) };
+    let headers = Vec::from_iter(gaps.warning().map(|warning| ("x-turnpike-warning", warning)));
+    let answer = Answer { content_type: "application/octet-stream", headers, ..Answer::empty(200) };
     let body = BodyStream::new(Box::pin(pieces(backup)));
     Ok(listener::respond(answer).set_body(body).map_into_boxed_body())
 }

@@ -52,7 +52,7 @@ pub use sealed::{DataKeyId, Sealed};
 #[cfg(feature = "test-util")]
 pub use test_catalog::{Proposal, TestCatalog};
 pub use transfer::ExportedPage;
-pub use usage::{Balances, MeasuredUsage, QuotaBalance};
+pub use usage::{MeasuredUsage, QuotaBalance};
 pub use witness::{Witness, witnessed};
 
 use keyring::Keyring;

@@ -107,6 +107,10 @@ impl Catalog {
         let mut kinds = BTreeMap::new();
         let mut after = String::new();
         while let Some((key, _)) = self.read(|all| all.view.scan_after("", &after).next()) {
+            if keys::is_usage_permission(&key) {
+                after = key.to_string();
+                continue;
+            }
             let segments = if GROUPS.iter().any(|group| key.starts_with(group)) { 2 } else { 1 };
             let kind = key.split('/').take(segments).collect::<Vec<_>>().join("/");
             let prefix = format!("{kind}/");

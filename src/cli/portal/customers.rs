@@ -211,6 +211,7 @@ fn described(customer: Value) -> (Value, String) {
         ("USED", "/usage/used"),
         ("REMAINING", "/usage/remaining"),
         ("RESETS", "/usage/resets"),
+        ("WITHHELD", "/usage/withheld"),
     ];
     let keys = [
         ("KEY", "/id"),
@@ -220,7 +221,10 @@ fn described(customer: Value) -> (Value, String) {
         ("LAST USED", "/lastUsed"),
     ];
     let is_detailed = customer["keys"].is_array();
-    let subscriptions = &subscriptions[..if is_detailed { 6 } else { 3 }];
+    let withholds = items(&customer["subscriptions"])
+        .iter()
+        .any(|it| it["usage"]["withheld"].as_u64() > Some(0));
+    let subscriptions = &subscriptions[..if is_detailed { 6 + usize::from(withholds) } else { 3 }];
     let mut tables = vec![
         table(&COLUMNS, items(&customer), ""),
         table(subscriptions, items(&customer["subscriptions"]), "no subscriptions"),

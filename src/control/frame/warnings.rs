@@ -7,6 +7,7 @@ use parking_lot::Mutex;
 
 use crate::Control;
 use crate::wire::Answer;
+use turnpike_catalog::usage::INCOMPLETE;
 use turnpike_iam::Caller;
 
 /// The start of a warning about an input that AWS rejects.
@@ -37,7 +38,8 @@ impl Warnings {
     /// Logs the warnings, and adds each to the response as a header.
     pub fn attach(&self, mut response: Answer, operation: &'static str, caller: &Caller) -> Answer {
         for warning in self.0.lock().iter() {
-            if !warning.starts_with(AWS_REJECTS) || is_first(operation, warning) {
+            let is_recurring = warning.starts_with(AWS_REJECTS) || warning.starts_with(INCOMPLETE);
+            if !is_recurring || is_first(operation, warning) {
                 tracing::warn!(operation, caller = caller.principal.arn, "{warning}");
             }
             response.headers.push(("x-turnpike-warning", warning.clone()));

@@ -61,6 +61,8 @@ pub struct Side {
     pub(crate) moves_customers: Cell<bool>,
     /// The ID of the rehearsal to which all calls go.
     pub(crate) rehearsal: RefCell<Option<String>>,
+    /// The latest warning in a response, until it is taken.
+    pub(crate) warning: Cell<Option<String>>,
 }
 
 enum Access {
@@ -115,6 +117,7 @@ impl Side {
             has_documents: Cell::new(false),
             moves_customers: Cell::new(false),
             rehearsal: RefCell::default(),
+            warning: Cell::default(),
         })
     }
 
@@ -298,11 +301,13 @@ impl Side {
         let response = signed.send().await.map_err(|error| silent(error.into()))?;
         let (status, headers) = (response.status().as_u16(), response.headers().clone());
         let body = read_body(response, MAX_RESPONSE).await.map_err(silent)?;
+        let header = |name: &str| headers.get(name)?.to_str().ok();
         if (200..300).contains(&status) {
+            self.warning
+                .set(header("x-turnpike-warning").map(str::to_owned).or(self.warning.take()));
             self.has_documents.set(self.has_documents() || headers.contains_key(RELEASE_HEADER));
             return Ok(body);
         }
-        let header = |name: &str| headers.get(name)?.to_str().ok();
         let ServiceError { code, message, .. } =
             ServiceError::parse(status, header("x-amzn-errortype"), &body);
         let call = operation_name(request)

@@ -62,6 +62,7 @@ async fn copy_plan(run: &Run<'_>, item: &Item, plan: &Value, sold: Option<&Ended
     let period = QuotaPeriod::parse(text(&plan["quota"]["period"])).unwrap_or(QuotaPeriod::Month);
     let today = date(Clock::system().seconds());
     let running = Window { last: today, ..period.window(today) };
+    run.source.warning.take();
     let mut has_changed = import(run, &item.id, running, sold).await?;
     // A portal's export covers the month, whatever the quota's period is.
     let mut first = running.first;
@@ -74,6 +75,10 @@ async fn copy_plan(run: &Run<'_>, item: &Item, plan: &Value, sold: Option<&Ended
     let last = record.and_then(|it| Date::from_julian_day(it.source.parse().ok()?).ok());
     if let Some(last) = last.filter(|last| *last < first) {
         has_changed |= import(run, &item.id, period.window(last), sold).await?;
+    }
+    if let Some(warning) = run.source.warning.take() {
+        let advice = "If nodes of the source are down, start them and run the command again.";
+        item.report(Level::Warning, warning, advice);
     }
     if !run.options.dry_run && last != Some(today) {
         let record = Record { source: today.to_julian_day().to_string(), ..Record::default() };

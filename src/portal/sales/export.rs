@@ -28,14 +28,15 @@ impl Period {
 
 impl Sales {
     /// Exports one page of customers: a row for each subscription that was active or had requests on
-    /// these days. Fails if a node or a commit times out.
+    /// these days. Fails if a node or a commit times out. Returns a warning if counts may be missing
+    /// for another reason.
     pub fn export_usage<'a>(
         &'a self,
         portal: &'a str,
         days: Window,
         position: Option<&'a str>,
         limit: usize,
-    ) -> LocalBoxFuture<'a, Result<Page<UsageRow>>> {
+    ) -> LocalBoxFuture<'a, Result<(Page<UsageRow>, Option<String>)>> {
         Box::pin(async move {
             if !(0..MAX_EXPORT_DAYS).contains(&(days.last - days.first).whole_days()) {
                 return Err(Error::Invalid(format!(
@@ -50,14 +51,15 @@ impl Sales {
                     by_plan.entry(plan.clone()).or_default().push(self.row(account, plan, days)?);
                 }
             }
-            try_join_all(by_plan.iter_mut().map(|(plan, rows)| self.fill(plan, rows, days)))
-                .await?;
+            let warnings =
+                try_join_all(by_plan.iter_mut().map(|(plan, rows)| self.fill(plan, rows, days)))
+                    .await?;
             let mut items: Vec<_> = by_plan.into_values().flatten().collect();
             items.retain(|row| !row.periods.is_empty() || row.days.iter().any(|count| *count > 0));
             items.sort_by_cached_key(|row| {
                 (row.is_customer_deleted, row.customer.email.clone(), row.customer.id.clone())
             });
-            Ok(Page { items, position })
+            Ok((Page { items, position }, warnings.into_iter().flatten().next()))
         })
     }
 
@@ -105,21 +107,27 @@ impl Sales {
         })
     }
 
-    /// Fills in the days of one plan's rows.
-    async fn fill(&self, plan: &UsagePlanId, rows: &mut [UsageRow], days: Window) -> Result<()> {
-        let Some(plan) = self.value(&keys::usage_plan(plan))? else { return Ok(()) };
+    /// Fills in the days of one plan's rows. Returns the warning about missing counts.
+    async fn fill(
+        &self,
+        plan: &UsagePlanId,
+        rows: &mut [UsageRow],
+        days: Window,
+    ) -> Result<Option<String>> {
+        let Some(plan) = self.value(&keys::usage_plan(plan))? else { return Ok(None) };
         let keys: Vec<_> = rows.iter().map(|row| row.customer.account_key.clone()).collect();
         self.catalog.fresh().await?;
         let measured = self.catalog.measure_usage(&plan, &keys, days).await?;
-        let missing = self.catalog.unaccounted(&measured.silent, &plan.id, &keys, days)?;
+        let missing = self.catalog.unaccounted(&measured.gaps, &plan.id, &keys, days)?;
         if !missing.is_empty() {
             return Err(Error::Unavailable(format!(
                 "The usage cannot be exact, because nodes {missing:?} did not respond. Try again when they \
                  are running, or remove them from the cluster."
             )));
         }
+        let is_stalled = measured.gaps.is_stale || !measured.gaps.late.is_empty();
         // A commit in flight normally changes only today's or yesterday's usage.
-        if measured.is_stalled && (self.today()? - days.last).whole_days() <= 1 {
+        if is_stalled && (self.today()? - days.last).whole_days() <= 1 {
             return Err(Error::Unavailable(
                 "The usage cannot be exact, because the cluster did not finish recording it in time. \
                  Check `turnpike cluster status`, and try again."
@@ -129,7 +137,7 @@ impl Sales {
         for (row, record) in rows.iter_mut().zip(&measured.records) {
             row.days = days.days().map(|day| record.day(day).used).collect();
         }
-        Ok(())
+        Ok(measured.gaps.warning())
     }
 }
 

@@ -1,22 +1,38 @@
 //! Measures the requests that account keys have made, and carries them over when plans change.
 
-use futures_util::future::join_all;
+use std::time::Duration;
+
+use futures_util::future::try_join_all;
 use time::Date;
 
 use crate::account::Account;
 use crate::error::Result;
+use crate::records::PlanHistory;
 use crate::sales::{Change, Sales};
-use turnpike_catalog::{Edit, keys};
+use turnpike_catalog::usage::Gaps;
+use turnpike_catalog::{Edit, MeasuredUsage, keys};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
 use turnpike_model::rest::usage::{Record, Window, date};
 use turnpike_model::rest::{Quota, UsagePlan};
 
+/// Time for which a correction waits until all nodes have applied the change of plans.
+const SWITCH_TIMEOUT: Duration = Duration::from_secs(1);
+
 /// A customer's usage in the other plans that share a stage with a plan.
-pub(crate) struct FormerUsage(Vec<(UsagePlanId, Record)>);
+pub(crate) struct FormerUsage(Vec<(UsagePlan, MeasuredUsage)>);
 
 impl FormerUsage {
-    fn requests(&self, plan: &UsagePlanId, period: Window) -> u64 {
-        self.0.iter().filter(|(id, _)| id == plan).map(|(_, it)| requests(it, period)).sum()
+    fn requests(&self, period: Window) -> u64 {
+        self.0.iter().flat_map(|(_, it)| &it.records).map(|it| requests(it, period)).sum()
+    }
+}
+
+impl PlanHistory {
+    /// The requests that were carried into a period, and the further amount that is reserved.
+    pub(crate) fn carried_into(&self, period: Window) -> (u64, u64) {
+        let all = if self.carried.0 == period.first.to_julian_day() { self.carried.1 } else { 0 };
+        let reserved = self.reserved.unwrap_or(0).min(all);
+        (all - reserved, reserved)
     }
 }
 
@@ -31,11 +47,15 @@ pub(crate) struct Standing {
 }
 
 impl Standing {
-    /// `carried` is the first day of a period and the requests that were deducted from it.
-    pub(crate) fn new(quota: &Quota, record: &Record, period: Window, carried: (i32, u64)) -> Self {
-        let carried = if carried.0 == period.first.to_julian_day() { carried.1 } else { 0 };
+    pub(crate) fn new(
+        quota: &Quota,
+        record: &Record,
+        period: Window,
+        history: &PlanHistory,
+    ) -> Self {
+        let (carried, reserved) = history.carried_into(period);
         let granted: i128 = period.days().map(|day| i128::from(record.day(day).granted)).sum();
-        let limit = i128::from(quota.allowance(period)) + granted + i128::from(carried);
+        let limit = i128::from(quota.allowance(period)) + granted + i128::from(carried + reserved);
         let limit = u64::try_from(limit.max(0)).unwrap_or(u64::MAX);
         Self { used: requests(record, period) + carried, carried, limit }
     }
@@ -57,7 +77,7 @@ impl Sales {
         Ok(date(self.catalog.quota_time(self.clock.seconds())?))
     }
 
-    /// Reads the usage as the catalog has it, which counts leased tokens as used.
+    /// Reads the usage that nodes have reported.
     pub(crate) fn recorded(
         &self,
         plan: &UsagePlan,
@@ -77,19 +97,16 @@ impl Sales {
         let period = quota.period.window(self.today()?);
         let others = self.alternatives(account, &plan)?;
         let key = std::slice::from_ref(&account.record.account_key);
-        let mut records = Vec::new();
         let measurements = others.iter().map(|it| self.catalog.measure_usage(it, key, period));
-        for (other, measured) in others.iter().zip(join_all(measurements).await) {
-            records.extend(measured?.records.into_iter().map(|it| (other.id.clone(), it)));
-        }
-        Ok(FormerUsage(records))
+        let measured = try_join_all(measurements).await?;
+        Ok(FormerUsage(others.into_iter().zip(measured).collect()))
     }
 
     /// Deducts the requests that the customer made in other plans from this plan's current period.
     /// Otherwise, a customer could collect the quotas of all plans for a stage by switching.
     ///
-    /// Nodes may spend their leases of those plans until they have applied the commit, so all leased
-    /// tokens are deducted too. [`Sales::correct_carried`] then returns what was not spent.
+    /// Nodes may use their claims in those plans until they have applied the commit, so a reserve is
+    /// deducted too. [`Sales::correct_carried`] then returns what was not used.
     pub(crate) fn carry_over(
         &self,
         account: &mut Account,
@@ -98,18 +115,22 @@ impl Sales {
     ) -> Result<Edit> {
         let Some(quota) = plan.quota else { return Ok(Edit::new()) };
         let (today, key) = (self.today()?, account.record.account_key.clone());
-        let (period, mut edit, mut total) = (quota.period.window(today), Edit::new(), 0);
+        let (period, mut edit) = (quota.period.window(today), Edit::new());
+        let (mut recorded, mut claims) = (0, Vec::new());
         for other in self.alternatives(account, plan)? {
-            // Read first, so that a lease in between is a conflict.
+            // Read first, so that a report or a lease in between is a conflict.
             let months = keys::usage_of(&other.id, &key);
             edit = self.catalog.read(|documents| edit.unchanged(documents, &months));
-            let recorded = requests(&self.recorded(&other, &key, period)?, period);
-            total += recorded.max(former.requests(&other.id, period));
+            recorded += requests(&self.recorded(&other, &key, period)?, period);
+            let it = self.catalog.position(&self.catalog.terms(&other, &Gaps::default())?, &key)?;
+            claims
+                .push((it.remaining.saturating_sub(it.free.try_into().unwrap_or(0)), it.remaining));
         }
         // A former plan may have been deleted with its usage.
-        let (first, known) = account.record.plans.get(&plan.id).map_or((0, 0), |it| it.carried);
-        let total = if first == period.first.to_julian_day() { total.max(known) } else { total };
-        Ok(edit.and(self.set_carried(account, plan, period, total)?))
+        let known = account.record.plans.get(&plan.id).map_or(0, |it| it.carried_into(period).0);
+        let carried = former.requests(period).max(known);
+        let amounts = (carried, recorded.saturating_sub(carried));
+        Ok(edit.and(self.set_carried(account, plan, &quota, amounts, &claims)?))
     }
 
     /// Replaces the estimate of [`Sales::carry_over`] once the former plans' usage is final.
@@ -120,23 +141,47 @@ impl Sales {
         id: &UsagePlanId,
     ) -> Result<()> {
         let before = self.account(portal, customer)?;
-        let former = self.former_usage(&before, id).await?;
-        let revision = |account: &Account| account.found.as_ref().map(|found| found.revision);
-        if former.0.is_empty() || !self.is_member(&before, id) {
+        if !self.awaits_correction(&before, id) {
             return Ok(());
         }
+        let settled =
+            self.catalog.settled(self.catalog.read(|all| all.index()), SWITCH_TIMEOUT).await;
+        let (former, mut claims) = (self.former_usage(&before, id).await?, Vec::new());
+        for (other, MeasuredUsage { gaps, .. }) in &former.0 {
+            let silent =
+                gaps.silent.iter().chain(&gaps.late).chain(&settled.lagging).copied().collect();
+            let open = Gaps { silent, ..Gaps::default() };
+            if !open.silent.is_empty() || gaps.is_stale || gaps.may_include_leases {
+                let terms = self.catalog.terms(other, &open)?;
+                let position = self.catalog.position(&terms, &before.record.account_key)?;
+                claims.push((position.withheld, position.remaining));
+            }
+        }
+        let revision = |account: &Account| account.found.as_ref().map(|found| found.revision);
         self.change(|| {
             let (mut account, plan) = (self.account(portal, customer)?, self.plan(id)?.value);
-            // After another change, the measurement may be outdated. The next switch corrects it.
+            // After another change, the measurement may be outdated. The leader tries again.
             let quota = plan.quota.filter(|_| revision(&account) == revision(&before));
             let Some(quota) = quota else { return Ok(Change::new(Edit::new(), ())) };
             let period = quota.period.window(self.today()?);
-            let total = former.0.iter().map(|(_, record)| requests(record, period)).sum();
-            let edit = self.set_carried(&mut account, &plan, period, total)?;
-            let is_empty = edit.keys().next().is_none();
-            Ok(Change::new(if is_empty { edit } else { account.save(edit) }, ()))
+            let history = account.record.plans.get(id).cloned().unwrap_or_default();
+            let carried = if former.0.is_empty() {
+                history.carried_into(period).0
+            } else {
+                former.requests(period)
+            };
+            let edit = self.set_carried(&mut account, &plan, &quota, (carried, 0), &claims)?;
+            let is_same = edit.keys().next().is_none()
+                && account.record.plans[id].reserved == history.reserved;
+            Ok(Change::new(if is_same { edit } else { account.save(edit) }, ()))
         })
         .await
+    }
+
+    /// Whether the usage that an active subscription has carried over is still an estimate.
+    pub(crate) fn awaits_correction(&self, account: &Account, id: &UsagePlanId) -> bool {
+        account.record.plans.get(id).is_some_and(|it| it.reserved.is_some())
+            && self.is_member(account, id)
     }
 
     /// The current and former plans of a customer that share a stage with a plan.
@@ -146,20 +191,34 @@ impl Sales {
         Ok(others)
     }
 
+    /// Deducts the `carried` requests, and reserves those that are `unconfirmed`. `claims` has the
+    /// claimed and the remaining amount of each former plan whose usage is not final.
     fn set_carried(
         &self,
         account: &mut Account,
         plan: &UsagePlan,
-        period: Window,
-        total: u64,
+        quota: &Quota,
+        (carried, unconfirmed): (u64, u64),
+        claims: &[(u64, u64)],
     ) -> Result<Edit> {
-        let (today, first) = (self.today()?, period.first.to_julian_day());
-        let carried = &mut account.record.plans.entry(plan.id.clone()).or_default().carried;
-        let before = if carried.0 == first { carried.1 } else { 0 };
+        let today = self.today()?;
+        let period = quota.period.window(today);
+        let record = self.recorded(plan, &account.record.account_key, period)?;
+        let history = account.record.plans.entry(plan.id.clone()).or_default();
+        let limit = Standing::new(quota, &record, period, history).limit;
+        let left = limit.saturating_sub(requests(&record, period) + carried + unconfirmed);
+        // A former plan with more quota left covers its claims from that surplus. Otherwise, the
+        // allowances of a large plan would block a small one.
+        let uncovered =
+            claims.iter().map(|(claimed, rest)| claimed.saturating_sub(rest.saturating_sub(left)));
+        let reserved = unconfirmed + uncovered.fold(0, u64::saturating_add).min(left);
+        let known = history.carried_into(period);
+        let (before, total) = (known.0 + known.1, carried + reserved);
+        history.reserved = (!claims.is_empty()).then_some(reserved);
         if total == before {
             return Ok(Edit::new());
         }
-        *carried = (first, total);
+        history.carried = (period.first.to_julian_day(), total);
         let key = keys::usage(&plan.id, &account.record.account_key, today);
         let found = self.catalog.get(&key)?;
         let mut usage = found.as_ref().map(|found| found.value.clone()).unwrap_or_default();
@@ -189,7 +248,8 @@ mod tests {
         ] {
             let usage = Usage { days: [(9, Day { used: 7, granted })].into(), ..Usage::default() };
             let record = Record::new([(first, usage)]);
-            let standing = Standing::new(&quota, &record, quota.period.window(today), carried);
+            let history = PlanHistory { carried, ..PlanHistory::default() };
+            let standing = Standing::new(&quota, &record, quota.period.window(today), &history);
             assert_eq!((standing.used, standing.limit), (used, limit));
             assert_eq!(limit.saturating_sub(used), quota.remaining(&record, today));
         }

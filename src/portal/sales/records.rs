@@ -68,6 +68,9 @@ pub(crate) struct PlanHistory {
     /// The Julian day on which a quota period starts, and the requests in other plans that were
     /// deducted from that period.
     pub(crate) carried: (i32, u64),
+    /// The part of `carried` that is an estimate, until all nodes have reported for the former plans.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) reserved: Option<u64>,
     /// The highest percentage that was reported, by the Julian day on which the period starts.
     pub(crate) reported: BTreeMap<i32, u64>,
 }

@@ -1,7 +1,7 @@
 //! The handle, and the steps that all changes share: catch up, decide, commit, retry and settle.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures_util::future::LocalBoxFuture;
 
@@ -14,6 +14,8 @@ use turnpike_observe::clock::Clock;
 
 /// Maximum number of attempts at a change that conflicts with other changes.
 const MAX_ATTEMPTS: u64 = 20;
+/// Number of attempts after which a change may delay the reports of usage that it conflicts with.
+const ATTEMPTS_BESIDE_REPORTS: u64 = 3;
 /// Default time that a change waits for all live nodes to apply it.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -125,9 +127,15 @@ impl Sales {
     ) -> LocalBoxFuture<'a, Result<T>> {
         Box::pin(async move {
             for attempt in 1..=MAX_ATTEMPTS {
+                let start = Instant::now();
                 self.catalog.fresh().await?;
                 let Change { edit, action, result } = decide()?;
                 match self.publish(edit, action).await {
+                    Err(Error::Catalog(turnpike_catalog::Error::Conflict { key }))
+                        if attempt > ATTEMPTS_BESIDE_REPORTS && key.starts_with("usage/") =>
+                    {
+                        self.catalog.pause_reports(start.elapsed()).await;
+                    }
                     Err(Error::Catalog(turnpike_catalog::Error::Conflict { .. })) => {
                         // A random pause keeps two writers from conflicting again.
                         let pause = rand::random_range(1..=5 * attempt);

@@ -168,7 +168,7 @@ impl Sales {
                 Ok(Change { edit: account.save(change.edit), ..change })
             });
             let result = changing.await?;
-            // The change is made, and without the correction the customer only has fewer requests.
+            // The change is made, and the leader repeats a correction that has failed.
             if let Err(error) = self.correct_carried(portal, customer, plan).await {
                 tracing::warn!(%error, "failed to correct the usage that a plan has taken over");
             }

@@ -2,7 +2,6 @@
 //! documents, so the work depends on the traffic and not on the number of customers.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use serde_json::json;
 use time::Date;
@@ -12,7 +11,8 @@ use crate::error::Result;
 use crate::meter::{Standing, end};
 use crate::sales::Sales;
 use crate::webhook::EventType;
-use turnpike_catalog::{Edit, keys};
+use turnpike_catalog::usage::{Gaps, SeatId, Terms};
+use turnpike_catalog::{Edit, MeasuredUsage, keys};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
 use turnpike_model::rest::UsagePlan;
 use turnpike_model::rest::usage::{Record, Window};
@@ -24,9 +24,6 @@ const THRESHOLDS: [u64; 2] = [80, 100];
 const MAX_CHANGED: usize = 100_000;
 /// Number of a plan's keys that one round of a scan reads, and that one measurement covers.
 const BATCH: usize = 500;
-/// Pause before the measurement that confirms a threshold. A single measurement counts the tokens
-/// of a lease or a return that is under way as used.
-const CONFIRMATION_PAUSE: Duration = Duration::from_millis(150);
 
 /// The subscriptions that need a check.
 #[derive(Default)]
@@ -34,6 +31,8 @@ pub(crate) struct Thresholds {
     changed: BTreeMap<UsagePlanId, BTreeSet<ApiKeyId>>,
     /// The plans whose keys all need a check, each with the last key that was read.
     scans: BTreeMap<UsagePlanId, Option<String>>,
+    /// The lost seats at the start of the last scan of all plans.
+    lost: Option<Vec<SeatId>>,
 }
 
 /// A threshold that was reached but not reported.
@@ -45,13 +44,6 @@ struct Reached {
 }
 
 impl Thresholds {
-    /// Starts with a scan of all plans, for the changes that this node has not followed.
-    pub(crate) fn new(sales: &Sales) -> Self {
-        let plans = sales.catalog.pick_all(&keys::usage_plans());
-        let scans = plans.iter().map(|plan| (UsagePlanId::new(plan.name()), None)).collect();
-        Self { changed: BTreeMap::new(), scans }
-    }
-
     /// Notes a changed document.
     pub(crate) fn note(&mut self, document: &str) {
         if let Some((plan, key)) = keys::parse_usage(document) {
@@ -76,6 +68,13 @@ impl Thresholds {
 
     /// Checks the noted subscriptions. Those whose result is still open remain for the next round.
     pub(crate) async fn check(&mut self, sales: &Sales) -> Result<()> {
+        // The first scan covers the changes that this node has not followed. A lost seat can exhaust
+        // a quota without a change of its usage.
+        let lost = sales.catalog.seats()?.0.into_iter().filter_map(|(id, it)| it.lost.map(|_| id));
+        if self.lost.replace(lost.collect()) != self.lost {
+            let plans = sales.catalog.pick_all(&keys::usage_plans());
+            self.scans.extend(plans.iter().map(|plan| (UsagePlanId::new(plan.name()), None)));
+        }
         for (plan, after) in std::mem::take(&mut self.scans) {
             let page = sales.page(&keys::usage_plan_keys(&plan), after.as_deref(), BATCH)?;
             page.items.into_iter().for_each(|member| self.add(plan.clone(), member.key));
@@ -97,14 +96,14 @@ impl Thresholds {
 }
 
 impl Sales {
-    /// Reports the thresholds that these keys have reached. Returns the keys that may reach one by
-    /// spending leased tokens, which changes no document.
+    /// Reports the thresholds that these keys have reached. Returns the keys that need another check.
     async fn check_quotas(&self, id: &UsagePlanId, keys: &[ApiKeyId]) -> Result<Vec<ApiKeyId>> {
         let Some(plan) = self.value(&keys::usage_plan(id))? else { return Ok(Vec::new()) };
         let today = self.today()?;
         // A period may have ended since its last requests.
         let days = Window { first: today.previous_day().unwrap_or(today), last: today };
-        let (mut accounts, mut edit) = (Vec::new(), Edit::new());
+        let terms = self.catalog.terms(&plan, &Gaps::default())?;
+        let (mut accounts, mut estimated, mut edit) = (Vec::new(), Vec::new(), Edit::new());
         for key in keys {
             let Some(mut account) = self.indexed_account(&keys::account_owner(key))? else {
                 continue;
@@ -114,40 +113,49 @@ impl Sales {
                 account.record.plans.insert(id.clone(), Default::default());
                 edit = account.save(edit);
             } else if !self
-                .reached(&account, &plan, &self.recorded(&plan, key, days)?, days)?
+                .reached(&account, &plan, &terms, &self.recorded(&plan, key, days)?, days)?
                 .is_empty()
             {
                 accounts.push(account);
+            } else if plan.quota.is_some() && self.awaits_correction(&account, id) {
+                estimated.push(account);
             }
         }
         if edit.keys().next().is_some() {
             self.catalog.commit(edit).await?;
             return Ok(keys.to_vec());
         }
-        let open: Vec<_> = accounts.iter().map(|it| it.record.account_key.clone()).collect();
+        let mut open: Vec<_> = accounts.iter().map(|it| it.record.account_key.clone()).collect();
         if !open.is_empty() {
-            self.report(&plan, accounts, &open, days).await?;
+            self.report(&plan, &terms, accounts, &open, days).await?;
         }
+        // A correction asks all nodes, so each round makes only one. Without a silent member's
+        // counts, the result would be another estimate.
+        if let Some(account) = estimated.first().filter(|_| !self.catalog.has_silent_member()) {
+            self.correct_carried(&account.portal, &account.record.id, id).await?;
+        }
+        open.extend(estimated.into_iter().map(|it| it.record.account_key));
         Ok(open)
     }
 
     async fn report(
         &self,
         plan: &UsagePlan,
+        terms: &Terms,
         accounts: Vec<Account>,
         keys: &[ApiKeyId],
         days: Window,
     ) -> Result<()> {
-        let first = self.spent(plan, keys, days).await?;
-        tokio::time::sleep(CONFIRMATION_PAUSE + self.catalog.allowance()).await;
-        let second = self.spent(plan, keys, days).await?;
+        let MeasuredUsage { records, gaps } = self.catalog.measure_usage(plan, keys, days).await?;
+        if gaps.may_include_leases {
+            return Ok(());
+        }
         let mut edit = Edit::new();
-        for ((mut account, first), second) in accounts.into_iter().zip(first).zip(second) {
-            let earlier = self.reached(&account, plan, &first, days)?;
-            let mut confirmed = self.reached(&account, plan, &second, days)?;
-            confirmed.retain(|it| {
-                earlier.iter().any(|e| (e.period, e.percent) == (it.period, it.percent))
-            });
+        for ((mut account, mut record), key) in accounts.into_iter().zip(records).zip(keys) {
+            let held =
+                gaps.silent.iter().filter_map(|it| self.catalog.held_by(*it, &plan.id, key, days));
+            record.correct(days.last, 0_i64.saturating_sub_unsigned(held.sum()));
+            let confirmed = self.reached(&account, plan, terms, &record, days)?;
             for Reached { period, percent, standing } in &confirmed {
                 let data = json!({
                     "percent": percent,
@@ -177,38 +185,29 @@ impl Sales {
         Ok(())
     }
 
-    /// Measures the requests that were certainly served: the leases of silent nodes are deducted.
-    async fn spent(
-        &self,
-        plan: &UsagePlan,
-        keys: &[ApiKeyId],
-        days: Window,
-    ) -> Result<Vec<Record>> {
-        let mut measured = self.catalog.measure_usage(plan, keys, days).await?;
-        for (key, record) in keys.iter().zip(&mut measured.records) {
-            let held = self.value(&keys::usage(&plan.id, key, days.last))?.unwrap_or_default().held;
-            let leased: u64 = measured.silent.iter().filter_map(|node| held.get(node)).sum();
-            record.correct(days.last, 0_i64.saturating_sub_unsigned(leased));
-        }
-        Ok(measured.records)
-    }
-
     /// The thresholds that a record reaches and that the portal's webhook has not been sent.
     fn reached(
         &self,
         account: &Account,
         plan: &UsagePlan,
+        terms: &Terms,
         record: &Record,
         days: Window,
     ) -> Result<Vec<Reached>> {
         let (Some(quota), Some(history)) = (plan.quota, account.record.plans.get(&plan.id)) else {
             return Ok(Vec::new());
         };
+        let withheld = self.catalog.position(terms, &account.record.account_key)?.withheld;
         let mut all = Vec::new();
         for period in periods(plan, days) {
-            let standing = Standing::new(&quota, record, period, history.carried);
+            let standing = Standing::new(&quota, record, period, history);
             let reported = history.reported.get(&period.first.to_julian_day());
-            let new = percentages(standing, reported.copied().unwrap_or_default());
+            // If lost seats withhold the rest, the customer is rejected until the period ends.
+            let is_blocked =
+                period.contains(days.last) && standing.used + withheld >= standing.limit;
+            let limit = if is_blocked { standing.used } else { standing.limit };
+            let new =
+                percentages(Standing { limit, ..standing }, reported.copied().unwrap_or_default());
             all.extend(new.map(|percent| Reached { period, percent, standing }));
         }
         if !all.is_empty() {

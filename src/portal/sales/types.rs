@@ -238,7 +238,7 @@ pub struct NewKey {
 }
 
 /// The usage of a subscription.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct Usage {
     /// Requests that count against the current quota period; without a quota, this month's requests.
     pub used: u64,
@@ -248,6 +248,10 @@ pub struct Usage {
     pub limit: Option<u64>,
     /// The number of requests that remain in this period.
     pub remaining: Option<u64>,
+    /// The part of `remaining` that is unavailable, because a node may have used it without a report.
+    pub withheld: u64,
+    /// The warning for the seller, if requests may be missing.
+    pub incomplete: Option<String>,
     /// The start of the next quota period.
     pub resets: Option<i64>,
     /// The requests of each of the last 31 days in UTC, ending with today.

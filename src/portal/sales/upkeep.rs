@@ -41,7 +41,7 @@ impl Sales {
             return;
         }
         let mut changes = self.catalog.watch(self.catalog.read(|documents| documents.index()));
-        let mut thresholds = Thresholds::new(self);
+        let mut thresholds = Thresholds::default();
         while !self.led_portals().is_empty() {
             if let Err(error) = thresholds.check(self).await {
                 job_failed!(

@@ -14,7 +14,7 @@ use turnpike_model::rest::usage::Window;
 const SERIES_DAYS: i64 = 31;
 
 impl Sales {
-    /// Returns a customer's usage of a plan. If a node does not respond, its leases count as used.
+    /// Returns a customer's usage of a plan.
     pub fn usage<'a>(
         &'a self,
         portal: &'a str,
@@ -25,26 +25,26 @@ impl Sales {
             let (account, plan) = (self.account(portal, customer)?.record, self.plan(plan)?.value);
             let last = self.today()?;
             let series = Window { first: last - time::Duration::days(SERIES_DAYS - 1), last };
+            let key = &account.account_key;
             let mut measured =
-                self.catalog.measure_usage(&plan, &[account.account_key], series).await?;
+                self.catalog.measure_usage(&plan, std::slice::from_ref(key), series).await?;
             let record = measured.records.pop().unwrap_or_default();
             let days = series.days().map(|day| (day, record.day(day).used)).collect();
+            let incomplete = measured.gaps.warning();
             let Some(quota) = plan.quota else {
                 let used = requests(&record, QuotaPeriod::Month.window(last));
-                return Ok(Usage {
-                    used,
-                    carried: 0,
-                    limit: None,
-                    remaining: None,
-                    resets: None,
-                    days,
-                });
+                return Ok(Usage { used, incomplete, days, ..Usage::default() });
             };
             let period = quota.period.window(last);
-            let carried = account.plans.get(&plan.id).map(|it| it.carried).unwrap_or_default();
-            let Standing { used, carried, limit } = Standing::new(&quota, &record, period, carried);
-            let (remaining, resets) = (Some(limit.saturating_sub(used)), Some(end(period)));
-            Ok(Usage { used, carried, limit: Some(limit), remaining, resets, days })
+            let history = account.plans.get(&plan.id).cloned().unwrap_or_default();
+            let Standing { used, carried, limit } =
+                Standing::new(&quota, &record, period, &history);
+            let position =
+                self.catalog.position(&self.catalog.terms(&plan, &measured.gaps)?, key)?;
+            let remaining = limit.saturating_sub(used);
+            let withheld = remaining.min(position.withheld + history.carried_into(period).1);
+            let (limit, remaining, resets) = (Some(limit), Some(remaining), Some(end(period)));
+            Ok(Usage { used, carried, limit, remaining, withheld, incomplete, resets, days })
         })
     }
 }

@@ -1,11 +1,12 @@
-//! The usage for a backup. Stored usage includes the tokens that nodes have leased. No node of a
-//! restored cluster would return them, so customers would pay for requests that they never made.
+//! The usage for a backup. During an upgrade, leases are a part of the usage documents. No node of a
+//! restored cluster would return those leases, so the backup omits them.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::future::LocalBoxFuture;
 
+use super::{AskReport, Gaps, Leases};
 use crate::{Catalog, Document, Error, keys};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
 use turnpike_model::rest::Usage;
@@ -13,67 +14,55 @@ use turnpike_model::rest::usage::{Day, Window, date, month};
 
 /// Number of documents that are read, and of keys that are measured, at a time.
 const BATCH: usize = 500;
-/// Maximum delay of a backup. The leases of the remaining keys count as used.
-const TIMEOUT: Duration = Duration::from_secs(10);
-/// Further time for each key with a lease, and for all of them. The CLI waits for a minute.
-const TIME_FOR_KEYS: (Duration, Duration) = (Duration::from_micros(400), Duration::from_secs(30));
+/// Time that nodes have to report all their counts.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(10);
+/// Timeout for the removal of leases. The CLI waits for a minute.
+const LEASES_TIMEOUT: Duration = Duration::from_secs(40);
+/// The time that covers every running quota period.
+const LONGEST_PERIOD: time::Duration = time::Duration::days(31);
 
 /// Encoded documents with their keys.
 type Values = Vec<(String, Vec<u8>)>;
 
 impl Catalog {
-    /// Returns the usage documents that have leases, without the unspent tokens. `now` is in seconds
-    /// since 1970.
-    pub fn usage_without_leases(&self, now: i64) -> LocalBoxFuture<'_, Values> {
+    /// Makes all nodes report. Returns the documents that a backup has to replace, and the gaps in
+    /// its usage. `now` is in seconds since 1970.
+    pub fn usage_for_backup(&self, now: i64) -> LocalBoxFuture<'_, Result<(Values, Gaps), Error>> {
         Box::pin(async move {
-            let mut values = Values::new();
-            let result = self.deduct_in_time(now, &mut values).await;
-            if !matches!(result, Ok(true)) {
-                tracing::warn!(
-                    ?result,
-                    "failed to measure all usage; a backup counts leases as used"
-                );
+            let last = date(self.quota_time(now)?);
+            let days = Window { first: last.saturating_sub(LONGEST_PERIOD), last };
+            let message = AskReport { only: None, within: REPORT_TIMEOUT };
+            let (mut values, mut gaps) =
+                (Values::new(), self.collect_reports(&message, days).await?);
+            let removal = self.remove_leases(days, &mut gaps, &mut values);
+            let result = tokio::time::timeout(LEASES_TIMEOUT, removal).await;
+            if !matches!(result, Ok(Ok(()))) {
+                tracing::warn!(?result, "failed to measure all usage; a backup includes leases");
+                gaps.late.extend(&gaps.old);
             }
-            values
+            Ok((values, gaps))
         })
     }
 
-    /// Returns whether all keys were measured.
-    async fn deduct_in_time(&self, now: i64, values: &mut Values) -> Result<bool, Error> {
-        let today = date(self.quota_time(now)?);
-        // Just after midnight, nodes still have yesterday's tokens.
-        let days = Window { first: today.previous_day().unwrap_or(today), last: today };
-        let plans = self.leased_keys(days).await;
-        let keys = plans.values().map(|keys| keys.len() as u32).sum::<u32>();
-        let within = TIMEOUT + (TIME_FOR_KEYS.0 * keys).min(TIME_FOR_KEYS.1);
-        let done = tokio::time::timeout(within, self.deduct_leases(plans, days, values)).await;
-        Ok(done.ok().transpose()?.is_some())
-    }
-
-    async fn deduct_leases(
+    async fn remove_leases(
         &self,
-        plans: BTreeMap<UsagePlanId, Vec<ApiKeyId>>,
         days: Window,
+        gaps: &mut Gaps,
         values: &mut Values,
     ) -> Result<(), Error> {
-        for (id, leased) in plans {
-            let Some(plan) = self.read(|all| all.get(&keys::usage_plan(&id)))? else { continue };
+        for (id, leased) in self.leased_keys(!gaps.old.is_empty()).await {
+            let Some(plan) = self.get(&keys::usage_plan(&id))? else { continue };
             for batch in leased.chunks(BATCH) {
-                let measured = self.measure_usage(&plan.value, batch, days).await?;
+                let measured = self.read_usage(&plan.value, batch, days, gaps.clone()).await?;
+                *gaps = measured.gaps;
                 for (key, record) in batch.iter().zip(&measured.records) {
                     for first in days.months() {
                         let key = keys::usage(&id, key, first);
-                        let Some(mut usage) = self.read(|all| all.get(&key))?.map(|it| it.value)
-                        else {
-                            continue;
-                        };
-                        for day in
-                            [days.first, days.last].into_iter().filter(|day| month(*day) == first)
-                        {
-                            usage.days.insert(day.day(), record.day(day));
-                        }
+                        let Some(mut usage) = self.get(&key)?.map(|it| it.value) else { continue };
+                        let own = days.days().filter(|day| month(*day) == first);
+                        usage.days.extend(own.map(|day| (day.day(), record.day(day))));
                         usage.days.retain(|_, day| *day != Day::default());
-                        usage.held.retain(|node, _| measured.silent.contains(node));
+                        usage.held.retain(|node, _| gaps.silent.contains(node));
                         values.extend(usage.encode().map(|bytes| (key.as_str().to_owned(), bytes)));
                     }
                 }
@@ -82,7 +71,9 @@ impl Catalog {
         Ok(())
     }
 
-    async fn leased_keys(&self, days: Window) -> BTreeMap<UsagePlanId, Vec<ApiKeyId>> {
+    /// The keys whose usage documents include a lease.
+    async fn leased_keys(&self, has_old_members: bool) -> BTreeMap<UsagePlanId, Vec<ApiKeyId>> {
+        let is_deducted = |leases: Leases| leases.seats.values().any(|it| it.deducted.is_some());
         let mut leased = BTreeMap::<_, Vec<_>>::new();
         let mut after = String::new();
         loop {
@@ -91,12 +82,15 @@ impl Catalog {
             let Some((last, _)) = page.last() else { return leased };
             after = last.to_string();
             for (name, document) in &page {
-                if let Some((plan, key)) = keys::parse_usage(name)
-                    && days
-                        .months()
-                        .any(|first| keys::usage(&plan, &key, first).as_str() == &**name)
-                    && Usage::decode(&document.value).is_ok_and(|usage| !usage.held.is_empty())
-                {
+                let owner = name.strip_suffix("/@leases");
+                let is_leased = match owner {
+                    Some(_) => Leases::decode(&document.value).is_ok_and(is_deducted),
+                    None => {
+                        has_old_members
+                            && Usage::decode(&document.value).is_ok_and(|it| !it.held.is_empty())
+                    }
+                };
+                if is_leased && let Some((plan, key)) = keys::parse_usage(owner.unwrap_or(name)) {
                     let keys = leased.entry(plan).or_default();
                     if keys.last() != Some(&key) {
                         keys.push(key);

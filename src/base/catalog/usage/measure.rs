@@ -1,118 +1,52 @@
-//! What nodes have leased of usage plan quotas and not spent yet, and what they have served and not
-//! committed yet. Nodes can be asked to report these balances, or to return their leases.
+//! Reads usage. Nodes report their counts in the background, so a reader first asks them to report now.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use turnpike_cluster::{MemberState, Message, NodeId};
 
+use super::{Account, Gaps, Leases, Position, Receipt, Seats, Terms, date_of, day_of};
 use crate::{Catalog, Documents, Error, keys};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
 use turnpike_model::rest::UsagePlan;
-use turnpike_model::rest::usage::{Record, Window, date};
+use turnpike_model::rest::usage::{Record, Window, month};
 
-/// Timeout for a node's answer; a node that misses it may have spent what it has leased.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
-/// Maximum number of measurements of a key whose recorded usage keeps changing.
-const MAX_MEASUREMENTS: usize = 4;
-const SECONDS_PER_DAY: i64 = 86_400;
+/// Time that a node has to report the counts of some keys.
+const REPORT_TIMEOUT: Duration = Duration::from_millis(1500);
+/// Further time for the node's reply.
+const REPLY_TIMEOUT: Duration = Duration::from_millis(500);
+/// Maximum duration of an [`AskPause`]. Requests near a quota's limit wait during the pause.
+const MAX_PAUSE: Duration = Duration::from_secs(1);
 
-/// A node's balance of one API key's quota for one day. A balance of two zeros means that a commit
-/// of the key was in flight. Nodes of earlier releases can read it, unlike a new field.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct QuotaBalance {
-    /// The API key's ID.
-    pub key: String,
-    /// The day, in days since 1970.
-    pub day: u32,
-    /// Requests that are counted as used but have not been served yet: leased tokens.
-    pub unspent: u64,
-    /// Requests that have been served but are not counted as used yet.
-    pub uncounted: u64,
-}
-
-/// The balances of all nodes for some keys of one plan.
-#[derive(Default)]
-pub struct Balances {
-    /// The corrections of the recorded usage, by key and by day since 1970.
-    changes: BTreeMap<(String, u32), i64>,
-    /// The keys for which a member had a commit in flight.
-    unsettled: BTreeSet<String>,
-    /// The members that did not respond. Their leases count as used.
-    pub silent: Vec<NodeId>,
-}
-
-impl Balances {
-    /// Adds a key's uncounted requests to its record, and subtracts its unspent tokens.
-    pub fn correct(&self, key: &ApiKeyId, mut record: Record) -> Record {
-        let days = (key.to_string(), 0)..=(key.to_string(), u32::MAX);
-        for ((_, day), change) in self.changes.range(days) {
-            record.correct(date(i64::from(*day) * SECONDS_PER_DAY), *change);
-        }
-        record
-    }
-}
-
-/// The usage of some keys in one plan, without the tokens that nodes have leased but not spent.
+/// The usage of some keys in one plan.
 pub struct MeasuredUsage {
     /// One record for each key.
     pub records: Vec<Record>,
-    /// The members that did not respond. Their leases count as used.
-    pub silent: Vec<NodeId>,
-    /// Whether the records may lack a commit, because it or the cluster's majority timed out.
-    pub is_stalled: bool,
-    /// Whether no commit of the keys was in flight during the measurement.
-    pub is_exact: bool,
+    /// The reasons why the records may lack requests.
+    pub gaps: Gaps,
 }
 
 impl Documents<'_> {
-    /// Reads the recorded usage of a key on these days and in their quota periods. Leased tokens
-    /// count as used; see [`Balances::correct`].
+    /// Reads the reported usage of a key on these days and in their quota periods.
     pub fn usage(&self, plan: &UsagePlan, key: &ApiKeyId, days: Window) -> Result<Record, Error> {
         let first = plan.quota.map_or(days.first, |quota| quota.period.window(days.first).first);
-        let mut months = Vec::new();
+        let mut months = BTreeMap::new();
         for month in (Window { first, ..days }).months() {
             months
                 .extend(self.get(&keys::usage(&plan.id, key, month))?.map(|it| (month, it.value)));
         }
+        let leases = self.get::<Leases>(&keys::leases(&plan.id, key))?;
+        for lease in leases.iter().flat_map(|it| it.value.seats.values()) {
+            if let Some(date) = lease.deducted.map(date_of)
+                && let Some(usage) = months.get_mut(&month(date))
+            {
+                let granted = &mut usage.days.entry(date.day()).or_default().granted;
+                *granted = granted.saturating_add_unsigned(lease.amount);
+            }
+        }
         Ok(Record::new(months))
     }
-}
-
-/// Asks a node for its balances of these keys' quotas in this plan.
-#[derive(Serialize, Deserialize)]
-struct AskBalances {
-    plan: String,
-    keys: Vec<String>,
-}
-
-impl Message for AskBalances {
-    const NAME: &'static str = "usage/held";
-    type Reply = Vec<QuotaBalance>;
-}
-
-/// Asks a node to return all leased tokens of this key's quota. The reply says whether none is
-/// left.
-#[derive(Serialize, Deserialize)]
-struct AskReturn {
-    plan: String,
-    key: String,
-}
-
-impl Message for AskReturn {
-    const NAME: &'static str = "usage/withdrawal";
-    type Reply = bool;
-}
-
-/// Ends the pause of leases that follows an [`AskReturn`]. Nodes before 0.4.0 do not know this
-/// message, and wait for the pause to expire.
-#[derive(Serialize, Deserialize)]
-struct Resume(AskReturn);
-
-impl Message for Resume {
-    const NAME: &'static str = "usage/resume";
-    type Reply = ();
 }
 
 /// Asks a node to report its counts now: those of some keys in a plan, or all. The reply says whether
@@ -130,160 +64,123 @@ impl Message for AskReport {
     type Reply = bool;
 }
 
+/// Asks the bookkeeper to start no commit for some time. It replies when it has none in flight.
+#[derive(Serialize, Deserialize)]
+pub struct AskPause(pub Duration);
+
+impl Message for AskPause {
+    const NAME: &'static str = "usage/pause";
+    type Reply = ();
+}
+
 impl Catalog {
-    /// Registers `report`, which answers this node and others with this node's balances. It may
-    /// wait for commits in flight.
-    pub fn on_balance_request_async<F>(
-        &self,
-        report: impl Fn(UsagePlanId, Vec<ApiKeyId>) -> F + Send + Sync + 'static,
-    ) where
-        F: Future<Output = Vec<QuotaBalance>> + Send + 'static,
-    {
-        self.cluster.receive(move |_, AskBalances { plan, keys }| {
-            report(UsagePlanId::new(plan), keys.into_iter().map(ApiKeyId::new).collect())
-        });
-    }
-
-    /// Registers `return_leases`, which returns what this node has leased of a key's quota on
-    /// request.
-    pub fn on_return_request<F>(
-        &self,
-        return_leases: impl Fn(UsagePlanId, ApiKeyId) -> F + Send + Sync + 'static,
-    ) where
-        F: Future<Output = bool> + Send + 'static,
-    {
-        self.cluster.receive(move |_, AskReturn { plan, key }| {
-            return_leases(UsagePlanId::new(plan), ApiKeyId::new(key))
-        });
-    }
-
-    /// Has `members` return what they have leased of a key's quota. The leases of a node that does
-    /// not answer in time stay counted as used.
-    pub async fn reclaim_leases_of(
-        &self,
-        members: &[NodeId],
-        plan: &UsagePlanId,
-        key: &ApiKeyId,
-    ) -> Result<(), Error> {
-        let message = AskReturn { plan: plan.to_string(), key: key.to_string() };
-        self.cluster.ask_each(members, &message, ANSWER_TIMEOUT).await;
-        self.fresh().await
-    }
-
-    /// Registers `resume`, which lets this node lease a key's quota again after it has returned it.
-    pub fn on_resume_request(
-        &self,
-        resume: impl Fn(UsagePlanId, ApiKeyId) + Send + Sync + 'static,
-    ) {
-        self.cluster.receive(move |_, Resume(AskReturn { plan, key })| {
-            resume(UsagePlanId::new(plan), ApiKeyId::new(key));
-            std::future::ready(())
-        });
-    }
-
-    /// Lets all nodes lease a key's quota again after [`Catalog::reclaim_leases_of`].
-    pub fn resume_leases(&self, plan: &UsagePlanId, key: &ApiKeyId) {
-        let message = Resume(AskReturn { plan: plan.to_string(), key: key.to_string() });
-        let cluster = self.cluster.clone();
-        tokio::spawn(async move {
-            cluster.ask_each(&cluster.member_ids(), &message, ANSWER_TIMEOUT).await
-        });
-    }
-
     /// Measures the usage of these keys on these days and in their quota periods.
-    ///
-    /// The members' balances fit the recorded usage only if no commit of the key was in flight
-    /// while they were collected. Otherwise, the key is measured again.
     pub async fn measure_usage(
         &self,
         plan: &UsagePlan,
         keys: &[ApiKeyId],
         days: Window,
     ) -> Result<MeasuredUsage, Error> {
-        let recorded = |key| self.read(|documents| documents.usage(plan, key, days));
-        let records = keys.iter().map(recorded).collect::<Result<_, _>>()?;
-        let mut measured =
-            MeasuredUsage { records, silent: Vec::new(), is_stalled: false, is_exact: true };
-        let mut members = self.cluster.member_ids();
-        let mut open: Vec<_> = keys.iter().zip(&mut measured.records).collect();
-        for attempt in 1..=MAX_MEASUREMENTS {
-            if open.is_empty() {
-                break;
-            }
-            let asked: Vec<_> = open.iter().map(|(key, _)| ApiKeyId::clone(key)).collect();
-            let balances = self.balances_of(&members, &plan.id, &asked).await;
-            // Another measurement would wait for the same timeouts.
-            members.retain(|member| !balances.silent.contains(member));
-            // `Catalog::fresh` could reuse a check from before the balances. Without a majority,
-            // the local state is the best result.
-            let is_fresh = self.cluster.fresh().await.is_ok();
-            let is_last = attempt == MAX_MEASUREMENTS || !is_fresh;
-            for (key, record) in std::mem::take(&mut open) {
-                let current = recorded(key)?;
-                let is_stable = current == *record && !balances.unsettled.contains(key.as_str());
-                if is_last || is_stable {
-                    measured.is_exact &= is_stable && is_fresh;
-                    *record = balances.correct(key, current);
-                } else {
-                    *record = current;
-                    open.push((key, record));
-                }
-            }
-            measured.is_stalled = !is_fresh || !balances.unsettled.is_empty();
-            measured.silent.extend(balances.silent);
-        }
+        let only = Some((plan.id.clone(), keys.to_vec()));
+        let message = AskReport { only, within: REPORT_TIMEOUT + self.allowance() };
+        self.read_usage(plan, keys, days, self.collect_reports(&message, days).await?).await
+    }
+
+    /// Reads the usage after [`Catalog::collect_reports`].
+    pub(super) async fn read_usage(
+        &self,
+        plan: &UsagePlan,
+        keys: &[ApiKeyId],
+        days: Window,
+        gaps: Gaps,
+    ) -> Result<MeasuredUsage, Error> {
+        let records = keys.iter().map(|key| self.read(|all| all.usage(plan, key, days)));
+        let mut measured = MeasuredUsage { records: records.collect::<Result<_, _>>()?, gaps };
+        self.apply_balances(plan, keys, days, &mut measured).await?;
         Ok(measured)
     }
 
-    /// The silent members that may change the usage of these keys on these days. A member whose
-    /// process has ended can only return leases, so it does not count if it holds none.
+    /// Makes all members report, and waits until this node has their commits.
+    pub(super) async fn collect_reports(
+        &self,
+        message: &AskReport,
+        days: Window,
+    ) -> Result<Gaps, Error> {
+        let (members, within) = (self.cluster.member_ids(), message.within + REPLY_TIMEOUT);
+        let replies = self.cluster.ask_each(&members, message, within).await;
+        // `Catalog::fresh` could reuse a check from before the reports.
+        let is_stale = self.cluster.fresh().await.is_err();
+        let mut gaps = Gaps { old: replies.outdated(), is_stale, ..Gaps::default() };
+        gaps.late.extend(replies.found.iter().filter(|(_, is_done)| !is_done).map(|it| it.0));
+        let mut seated = Vec::new();
+        for seat in self.seats()?.0.into_values().filter(|seat| seat.day <= day_of(days.last)) {
+            match seat.lost {
+                None if members.contains(&seat.node) => seated.push(seat.node),
+                Some(day) if day < day_of(days.first) => {}
+                // The seat of a removed node is marked as lost only after a moment.
+                _ => drop(gaps.lost.insert(seat.node)),
+            }
+        }
+        let silent = replies.silent().into_iter().filter(|node| !gaps.old.contains(node));
+        gaps.silent = silent
+            .filter(|it| seated.contains(it) || !self.has_ended(*it) || self.is_old(*it))
+            .collect();
+        Ok(gaps)
+    }
+
+    /// The silent members that probably have counts of these keys: all except those whose process
+    /// ended while it was idle.
     pub fn unaccounted(
         &self,
-        silent: &[NodeId],
+        gaps: &Gaps,
         plan: &UsagePlanId,
         keys: &[ApiKeyId],
         days: Window,
     ) -> Result<Vec<NodeId>, Error> {
-        let has_ended = |node| {
-            matches!(self.cluster.state_of(node), Some(MemberState::Silent { has_ended: true, .. }))
-        };
-        let mut holders = BTreeSet::new();
-        if silent.iter().any(|node| has_ended(*node)) {
-            for key in keys {
-                for month in days.months() {
-                    let usage = self.get(&keys::usage(plan, key, month))?;
-                    holders
-                        .extend(usage.into_iter().flat_map(|usage| usage.value.held.into_keys()));
-                }
-            }
+        let mut busy = Vec::new();
+        for (id, seat) in self.seats()?.0.into_iter().filter(|(_, seat)| seat.lost.is_none()) {
+            let receipt = self.get::<Receipt>(&keys::receipt(id))?;
+            busy.extend(receipt.filter(|it| it.value.is_busy).map(|_| seat.node));
         }
-        Ok(silent.iter().copied().filter(|it| !has_ended(*it) || holders.contains(it)).collect())
+        let holds = |node| keys.iter().any(|key| self.held_by(node, plan, key, days).is_some());
+        let silent = gaps.silent.iter().copied();
+        Ok(silent.filter(|it| !self.has_ended(*it) || busy.contains(it) || holds(*it)).collect())
     }
 
-    /// Collects the balances that `members` have of these keys.
-    pub async fn balances_of(
-        &self,
-        members: &[NodeId],
-        plan: &UsagePlanId,
-        keys: &[ApiKeyId],
-    ) -> Balances {
-        // A member first waits for its commits in flight.
-        let within = ANSWER_TIMEOUT + self.allowance();
-        let keys = keys.iter().map(ApiKeyId::to_string).collect();
-        let message = AskBalances { plan: plan.to_string(), keys };
-        let replies = self.cluster.ask_each(members, &message, within).await;
-        let mut all = Balances { silent: replies.silent(), ..Balances::default() };
-        for balance in replies.into_values().flatten() {
-            if (balance.unspent, balance.uncounted) == (0, 0) {
-                all.unsettled.insert(balance.key);
-                continue;
-            }
-            let change = i64::try_from(balance.uncounted).unwrap_or(i64::MAX)
-                - i64::try_from(balance.unspent).unwrap_or(i64::MAX);
-            let entry = all.changes.entry((balance.key, balance.day)).or_default();
-            *entry = entry.saturating_add(change);
-        }
-        all
+    /// Whether a member is known not to respond.
+    pub fn has_silent_member(&self) -> bool {
+        self.cluster
+            .roster()
+            .members()
+            .iter()
+            .any(|it| matches!(it.state, MemberState::Silent { .. }))
+    }
+
+    fn has_ended(&self, node: NodeId) -> bool {
+        matches!(self.cluster.state_of(node), Some(MemberState::Silent { has_ended: true, .. }))
+    }
+
+    /// Reads all seats.
+    pub fn seats(&self) -> Result<Seats, Error> {
+        Ok(self.get(&keys::seats())?.map(|it| it.value).unwrap_or_default())
+    }
+
+    /// Reads a plan's terms, in which the silent members of `gaps` count as down.
+    pub fn terms(&self, plan: &UsagePlan, gaps: &Gaps) -> Result<Terms, Error> {
+        self.read(|all| Terms::read(all, plan, &Vec::from_iter(gaps.silent.iter().copied())))
+    }
+
+    /// Reads the state of a key's quota in the current period.
+    pub fn position(&self, terms: &Terms, key: &ApiKeyId) -> Result<Position, Error> {
+        Ok(self.read(|all| Account::read(all, terms, key))?.position(terms))
+    }
+
+    /// Delays reports for an edit that keeps conflicting with them. `attempt` is the duration of the
+    /// last try. Over a slow link, an edit of a busy key's usage would otherwise never commit.
+    pub async fn pause_reports(&self, attempt: Duration) {
+        let (leader, pause) =
+            (self.cluster.metrics().leader, AskPause((2 * attempt).min(MAX_PAUSE)));
+        self.cluster.ask_each(leader.as_slice(), &pause, REPORT_TIMEOUT).await;
     }
 
     /// Moves this node's `clock`, in seconds since 1970, into the quota day that the cluster agrees on.

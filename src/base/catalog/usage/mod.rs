@@ -3,11 +3,15 @@
 
 mod account;
 mod backup;
+mod gaps;
 mod measure;
+mod old_members;
 mod seats;
 mod terms;
 
 pub use account::{Account, Lease, Leases, Position};
-pub use measure::{AskReport, Balances, MeasuredUsage, QuotaBalance};
+pub use gaps::{Gaps, INCOMPLETE};
+pub use measure::{AskPause, AskReport, MeasuredUsage};
+pub use old_members::QuotaBalance;
 pub use seats::{Allowances, Receipt, Seat, SeatId, Seats};
 pub use terms::{ALLOWANCE_DIVISOR, Terms, date_of, day_of};

@@ -1,12 +1,15 @@
 //! Usage: GetUsage, UpdateUsage. What it is made of is in
 //! [`model::rest::usage`](turnpike_model::rest::usage).
 
+use std::time::Instant;
+
 use serde_json::{Map, Value, json};
 use time::Date;
 use time::format_description::BorrowedFormatItem;
 use time::macros::format_description;
 
 use super::{Target, api_keys, usage_plans};
+use turnpike_catalog::usage::{Account, Gaps, Terms, day_of};
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::Control;
 use turnpike_control::wire::{
@@ -14,10 +17,12 @@ use turnpike_control::wire::{
 };
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
 use turnpike_model::rest::usage::{Record, Window, date};
-use turnpike_model::rest::{Quota, Usage, UsagePlan};
+use turnpike_model::rest::{Quota, UsagePlan};
 
 /// Maximum number of days in one report of usage.
 const MAX_DAYS: i64 = 90;
+/// Number of attempts at a grant, after which the operation starts again.
+const GRANT_ATTEMPTS: usize = 3;
 const DATE: &[BorrowedFormatItem<'static>] = format_description!("[year]-[month]-[day]");
 /// A key, and what it used and had left, day by day.
 type Told = (ApiKeyId, Vec<(u64, i64)>);
@@ -30,7 +35,7 @@ impl Target<'_> {
     pub(super) async fn get_usage(&self, plan: &str) -> Result<Answer, Error> {
         let id = UsagePlanId::new(plan);
         let days = days(self.call.parameter("startDate"), self.call.parameter("endDate"))?;
-        let (told, position) = self.told(&id, days).await?;
+        let (told, position, _) = self.told(&id, days).await?;
         let values = told.into_iter().map(|(key, pairs)| (key.to_string(), json!(pairs))).collect();
         Ok(Answer::json(200, members(&id, days, values).some("position", position)))
     }
@@ -41,7 +46,7 @@ impl Target<'_> {
         &self,
         id: &UsagePlanId,
         days: Window,
-    ) -> Result<(Vec<Told>, Option<String>), Error> {
+    ) -> Result<(Vec<Told>, Option<String>, Gaps), Error> {
         let plan = self.read(|documents| usage_plans::find(documents, id))?.value;
         let (keys, position) = match self.call.non_empty("keyId") {
             Some(key) => (vec![ApiKeyId::new(key)], None),
@@ -52,6 +57,7 @@ impl Target<'_> {
             }
         };
         let measured = self.control.catalog.measure_usage(&plan, &keys, days).await?;
+        measured.gaps.warning().into_iter().for_each(|it| self.control.warn(it));
         let mut all = Vec::new();
         for (key, record) in keys.into_iter().zip(measured.records) {
             let is_in =
@@ -63,7 +69,7 @@ impl Target<'_> {
                 all.push((key, told));
             }
         }
-        Ok((all, position))
+        Ok((all, position, measured.gaps))
     }
 
     /// Leaves exactly `remaining` requests.
@@ -77,94 +83,67 @@ impl Target<'_> {
         let today = date(usage_plans::quota_time(self.control)?);
         let days = Window { first: today, last: today };
         let (catalog, only) = (&self.control.catalog, std::slice::from_ref(&key));
-        let before = self.read(|documents| Recorded::read(documents, &id, &key, today))?;
-        let mut measured = catalog.measure_usage(&before.plan.value, only, days).await?;
-        let used = measured.records.pop().unwrap_or(before.record);
-        let mut told = pair(Some(&before.quota), &used, today);
+        let (plan, quota) = self.read(|documents| quota_of(documents, &id, &key))?;
+        let mut measured = catalog.measure_usage(&plan.value, only, days).await?;
+        let mut told = pair(Some(&quota), &measured.records.pop().unwrap_or_default(), today);
         if let Some(remaining) = remaining {
-            let now = self.read(|documents| Recorded::read(documents, &id, &key, today))?;
-            // Leases can stay if they are a part of what is to remain, so callers notice nothing.
-            let grant = now.quota.grant_for(&used, today, remaining);
-            let covers_leases = grant >= now.quota.grant_for(&now.record, today, 0);
-            let has_same_grants = now.record.day(today).granted == used.day(today).granted;
-            let index = if !has_same_grants {
-                return Err(Error::Overtaken);
-            } else if measured.is_exact && covers_leases {
-                self.commit(now.grant(&key, today, grant)).await?
-            } else {
-                // The pause of the others' leases would expire during the wait for a silent member.
-                let mut members = catalog.cluster().member_ids();
-                members.retain(|member| !measured.silent.contains(member));
-                let granted =
-                    self.grant_without_leases(&members, &id, &key, today, remaining).await;
-                catalog.resume_leases(&id, &key);
-                granted?
-            };
-            self.control.settle(index).await;
+            let granted = self.grant(&measured.gaps.old, &id, &key, days, remaining).await;
+            catalog.resume_leases(measured.gaps.old.clone(), &id, &key);
+            self.control.settle(granted?).await;
             told.1 = i64::try_from(remaining).unwrap_or(i64::MAX);
         }
+        measured.gaps.warning().into_iter().for_each(|it| self.control.warn(it));
         let values = Map::from_iter([(key.to_string(), json!([told]))]);
         Ok(Answer::json(200, members(&id, days, values)))
     }
 
-    /// Takes back what nodes have leased, so that nobody spends earlier leases after the commit.
-    async fn grant_without_leases(
+    /// Commits the grant that leaves `remaining` requests. `old` lists the members before 0.5.0.
+    async fn grant(
         &self,
-        members: &[u64],
-        plan: &UsagePlanId,
-        key: &ApiKeyId,
-        today: Date,
-        remaining: u64,
-    ) -> Result<u64, Error> {
-        let catalog = &self.control.catalog;
-        catalog.reclaim_leases_of(members, plan, key).await?;
-        let now = self.read(|documents| Recorded::read(documents, plan, key, today))?;
-        // The commit checks the record, and has to arrive before the nodes lease again.
-        let balances = catalog.balances_of(members, plan, std::slice::from_ref(key)).await;
-        let used = balances.correct(key, now.record.clone());
-        self.commit(now.grant(key, today, now.quota.grant_for(&used, today, remaining))).await
-    }
-}
-
-/// A key's usage in a plan as of one commit. Leased tokens count as used.
-struct Recorded {
-    plan: Stored<UsagePlan>,
-    quota: Quota,
-    month: Option<Stored<Usage>>,
-    record: Record,
-}
-
-impl Recorded {
-    fn read(
-        documents: &Documents<'_>,
+        old: &[u64],
         id: &UsagePlanId,
         key: &ApiKeyId,
-        today: Date,
-    ) -> Result<Self, Error> {
-        let plan = usage_plans::find(documents, id)?;
-        if !documents.exists(&keys::usage_plan_key(id, key)) {
-            return Err(Error::not_found(api_keys::MISSING));
-        }
-        let Some(quota) = plan.value.quota else {
-            return Err(Error::bad_request(format!("Usage Plan {id} does not have a quota")));
+        today: Window,
+        remaining: u64,
+    ) -> Result<u64, Error> {
+        let edit = |documents: &Documents<'_>| {
+            let (plan, quota) = quota_of(documents, id, key)?;
+            let more =
+                quota.grant_for(&documents.usage(&plan.value, key, today)?, today.last, remaining);
+            let terms = Terms::read(documents, &plan.value, &[])?;
+            let mut account = Account::read(documents, &terms, key)?;
+            account.forgive_losses(documents, &terms)?;
+            let day = account.day_mut(documents, day_of(today.last))?;
+            day.granted = day.granted.saturating_add(more);
+            let edit = Edit::new().rely_on(&keys::usage_plan(id), &plan);
+            Ok(account.save(edit.require(&keys::usage_plan_key(id, key))))
         };
-        let month = documents.get(&keys::usage(id, key, today))?;
-        let record = documents.usage(&plan.value, key, Window { first: today, last: today })?;
-        Ok(Self { plan, quota, month, record })
+        for _ in 0..GRANT_ATTEMPTS {
+            let (catalog, start) = (&self.control.catalog, Instant::now());
+            catalog.reclaim_leases_of(old, id, key).await?;
+            match self.commit(self.read(edit)?).await {
+                Err(Error::Overtaken) => catalog.pause_reports(start.elapsed()).await,
+                result => return result,
+            }
+        }
+        Err(Error::Overtaken)
     }
+}
 
-    /// The edit that adds to today's grant, if the usage is still as it was read.
-    fn grant(&self, key: &ApiKeyId, today: Date, more: i64) -> Edit {
-        let id = &self.plan.value.id;
-        let mut changed = self.month.as_ref().map(|found| found.value.clone()).unwrap_or_default();
-        let granted = &mut changed.days.entry(today.day()).or_default().granted;
-        *granted = granted.saturating_add(more);
-        let edit = Edit::new()
-            .rely_on(&keys::usage_plan(id), &self.plan)
-            .require(&keys::usage_plan_key(id, key));
-        let document = keys::usage(id, key, today);
-        edit.upsert(&document, self.month.as_ref(), &changed)
+/// Reads a plan that must include the key and have a quota.
+fn quota_of(
+    documents: &Documents<'_>,
+    id: &UsagePlanId,
+    key: &ApiKeyId,
+) -> Result<(Stored<UsagePlan>, Quota), Error> {
+    let plan = usage_plans::find(documents, id)?;
+    if !documents.exists(&keys::usage_plan_key(id, key)) {
+        return Err(Error::not_found(api_keys::MISSING));
     }
+    let Some(quota) = plan.value.quota else {
+        return Err(Error::bad_request(format!("Usage Plan {id} does not have a quota")));
+    };
+    Ok((plan, quota))
 }
 
 /// What a page of a plan's keys has used, with what is known of the keys: beyond AWS, for
@@ -174,11 +153,16 @@ pub async fn usage_report(control: &Control, call: &Call, plan: &str) -> Result<
     let body = Input::default();
     let target = Target { control, call, body: &body };
     let days = days(call.parameter("startDate"), call.parameter("endDate"))?;
-    let (told, position) = target.told(&UsagePlanId::new(plan), days).await?;
+    let plan =
+        target.read(|documents| usage_plans::find(documents, &UsagePlanId::new(plan)))?.value;
+    let (told, position, gaps) = target.told(&plan.id, days).await?;
+    let terms = control.catalog.terms(&plan, &gaps)?;
+    let is_current = plan.quota.is_some() && day_of(days.last) >= terms.first_day;
     let mut all = Vec::with_capacity(told.len());
     for (id, pairs) in told {
         let key = control.catalog.get(&keys::api_key(&id))?.map(|found| found.value);
-        let mut row = json!({"id": id.as_str(), "days": pairs});
+        let withheld = if is_current { control.catalog.position(&terms, &id)?.withheld } else { 0 };
+        let mut row = json!({"id": id.as_str(), "days": pairs, "withheld": withheld});
         // Of a key that is gone no more is known.
         if let Some(key) = key {
             row["name"] = json!(key.name);
@@ -188,7 +172,7 @@ pub async fn usage_report(control: &Control, call: &Call, plan: &str) -> Result<
         }
         all.push(row);
     }
-    Ok(Answer::json(200, json!({"keys": all, "position": position})))
+    Ok(Answer::json(200, json!({"keys": all, "position": position, "incomplete": gaps.warning()})))
 }
 
 /// What was used on a day, and what was left at its end.

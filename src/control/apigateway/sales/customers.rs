@@ -87,10 +87,13 @@ impl SellerCall<'_> {
     async fn with_usage(&self, sales: &Sales, subscription: &Subscription) -> Outcome {
         let mut shown = show::subscription(subscription);
         if subscription.status == SubscriptionStatus::Active {
-            let Usage { used, limit, remaining, resets, .. } =
+            let Usage { used, limit, remaining, resets, withheld, incomplete, .. } =
                 sales.usage(self.portal, self.customer, &subscription.plan.id).await?;
-            shown["usage"] =
-                json!({"used": used, "limit": limit, "remaining": remaining, "resets": resets});
+            shown["usage"] = json!({
+                "used": used, "limit": limit, "remaining": remaining, "resets": resets,
+                "withheld": withheld, "incomplete": incomplete,
+            });
+            incomplete.into_iter().for_each(|warning| self.control.warn(warning));
         }
         Ok(shown)
     }
@@ -125,13 +128,16 @@ impl SellerCall<'_> {
         };
         let (days, (position, limit)) =
             (Window { first: date("from")?, last: date("to")? }, self.page()?);
-        let page = sales.export_usage(self.portal, days, position.as_deref(), limit).await?;
+        let (page, incomplete) =
+            sales.export_usage(self.portal, days, position.as_deref(), limit).await?;
+        incomplete.iter().for_each(|warning| self.control.warn(warning.clone()));
         let rows = page.items.iter().map(show::usage);
         Ok(json!({
             "from": days.first.to_string(),
             "to": days.last.to_string(),
             "usage": rows.collect::<Vec<_>>(),
             "position": page.position,
+            "incomplete": incomplete,
         }))
     }
 }

@@ -74,6 +74,15 @@ impl Form {
             ));
         }
         if let End::Export(name, format) = self.end {
+            // The file has no place for a warning.
+            if sent["accepted"] != "incomplete"
+                && let Some(note) =
+                    view::incomplete(&visit.call(&last.operation, last.input.clone()).await?)
+            {
+                let button =
+                    html! { button.primary type="submit" value="incomplete" { "Export anyway" } };
+                return Ok(Outcome::Shown(html! { (note) (button) }));
+            }
             let items = visit.all_with(&last.operation, last.input.clone()).await?;
             let file = format(&items).map_err(|error| Failure::new(500, error))?;
             let name = fill(name, &mut |name| last.input.text(name));

@@ -112,10 +112,10 @@ pub(super) async fn usage(visit: &Visit) -> Result<Page<'_>> {
         let (id, left) = (&key["id"], today[1].as_u64());
         rows.push(json!({
             "id": id, "name": key["name"], "today": today[0], "all": used.sum::<f64>(),
-            "left": left, "limited": left.map(|_| id),
+            "left": left, "limited": left.map(|_| id), "withheld": key["withheld"],
         }));
     }
-    let columns = [
+    let mut columns = vec![
         Link("Key", "name", "/keys/{id}"),
         Link("Key ID", "id", ".?key={id}"),
         Figure("Today", "today"),
@@ -124,6 +124,10 @@ pub(super) async fn usage(visit: &Visit) -> Result<Page<'_>> {
         Act("Set quota", "limited", "quota"),
         Act("Remove", "id", "remove"),
     ];
+    if rows.iter().any(|row| row.number("withheld") > 0.0) {
+        columns.insert(5, Figure("Of which withheld", "withheld"));
+    }
+    page.parts.extend(view::incomplete(&found));
     page.plain(chart.render());
     let filters: [view::Filter<'_>; 1] = [("key", "Key ID", &[])];
     let advice = "No keys found. Add one to this plan.";

@@ -159,6 +159,11 @@ pub(crate) fn silent(nodes: &Value) -> Markup {
     }
 }
 
+/// Shows the warning of a usage report, if the report has one.
+pub(crate) fn incomplete(report: &Value) -> Option<Markup> {
+    report["incomplete"].as_str().map(|warning| html! { p.note.warn { (warning) } })
+}
+
 /// A parameter of the address that people can set: name, label, and the choices if it is no text.
 pub(crate) type Filter<'a> = (&'a str, &'a str, &'a [(&'a str, &'a str)]);
 

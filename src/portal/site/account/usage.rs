@@ -90,6 +90,15 @@ fn figures(usage: &Usage, now: i64) -> Markup {
         @if usage.remaining == Some(0) {
             p .notice.error { "The quota is used up. Requests fail with status 429 until it resets." }
         }
+        @if usage.withheld > 0 {
+            p .notice {
+                "A server failure withholds " (view::counted(usage.withheld, "request"))
+                " of the remaining quota. Withheld requests are unavailable, and do not count as used."
+            }
+        }
+        @if usage.incomplete.is_some() {
+            p .muted { "Some requests may be missing, because a server has not reported them." }
+        }
         @if usage.carried > 0 {
             p .muted { "This includes " (view::counted(usage.carried, "request")) " in earlier plans." }
         }

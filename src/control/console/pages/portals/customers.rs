@@ -174,7 +174,7 @@ async fn subscriptions(page: &mut Page<'_>, customer: &Value) {
     let name = pending.iter().find(|it| it["planId"] == visit.on()).map(|it| &it["planName"]);
     let request = json!({"label": customer["label"], "planName": name});
     decisions(page, customer.str("id"), visit.on(), &request);
-    let columns = [
+    let mut columns = vec![
         plan,
         Figure("Used", "usage/used"),
         Figure("Remaining", "usage/remaining"),
@@ -182,6 +182,10 @@ async fn subscriptions(page: &mut Page<'_>, customer: &Value) {
         Act("Change plan", "planId", "move"),
         Act("End", "planId", "cancel"),
     ];
+    if active.iter().any(|it| it.number("usage/withheld") > 0.0) {
+        columns.insert(3, Figure("Of which withheld", "usage/withheld"));
+    }
+    page.parts.extend(active.iter().find_map(|it| view::incomplete(&it["usage"])));
     page.table("Subscriptions", Vec::new(), &columns, &active, "No active subscriptions.");
     let chosen = json!({"plan": visit.on()});
     let line = format!(
