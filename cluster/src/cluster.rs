@@ -246,6 +246,11 @@ impl Cluster {
         self.inner.leads() && self.inner.has_leader()
     }
 
+    /// The leader, if this node knows one that reaches a majority of the voters.
+    pub fn leader(&self) -> Option<NodeId> {
+        self.inner.leader().map(|(node, _)| node).filter(|_| self.inner.has_leader())
+    }
+
     /// Paces a job that runs on the leader: waits for `interval`, and again until this node
     /// [leads](Self::leads).
     pub async fn leader_tick(&self, interval: Duration) {

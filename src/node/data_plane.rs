@@ -179,11 +179,10 @@ async fn plans(
 ) -> PlanRegistry {
     PlanRegistry::start(UsageSettings {
         catalog: catalog.clone(),
-        cluster: catalog.cluster().clone(),
+        data: config.data.clone(),
         clock: clock.clone(),
         threads: threads.iter().map(Arbiter::handle).collect(),
     })
-    .with_file(config.data.join("quota-tokens"))
     .await
 }
 

@@ -18,6 +18,13 @@ pub struct Feature {
     name: &'static str,
 }
 
+impl Feature {
+    /// Whether a member's release supports the feature.
+    pub fn is_known_to(self, member: &RosterEntry) -> bool {
+        member.release >= self.release
+    }
+}
+
 macro_rules! features {
     ($($minor:literal { $($constant:ident = $name:literal,)* })*) => {
         impl Feature {
@@ -139,7 +146,7 @@ impl Catalog {
     /// The decision of [`Catalog::require`] by what this node knows now, for code that cannot wait.
     pub fn check_feature(&self, feature: Feature) -> Result<(), MissingFeature> {
         let roster = self.cluster.roster();
-        let mut lacking = roster.members().iter().filter(|member| member.release < feature.release);
+        let mut lacking = roster.members().iter().filter(|member| !feature.is_known_to(member));
         let Some(first) = lacking.next().copied() else { return Ok(()) };
         Err(MissingFeature { feature, first, others: lacking.map(|member| member.id).collect() })
     }

@@ -52,6 +52,13 @@ pub struct Position {
     pub free: i128,
 }
 
+impl Position {
+    /// The most that a seat with this claim can have while all other claims stay.
+    pub fn available(self, claim: u64) -> u64 {
+        (self.free + i128::from(claim)).clamp(0, u64::MAX.into()) as u64
+    }
+}
+
 /// The documents of one key in one plan, with the changes that are to be committed.
 pub struct Account {
     plan: UsagePlanId,

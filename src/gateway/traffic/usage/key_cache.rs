@@ -51,7 +51,7 @@ impl KeyCache {
         if let Some(access) = access()? {
             return Ok(access);
         }
-        Box::pin(self.enrollment.enroll(self.registry.store(), holder)).await?;
+        Box::pin(self.enrollment.enroll(self.registry.ledger(), holder)).await?;
         // The key is missing only if an operator has changed it at this moment.
         access()?.ok_or(NotEnrolled::Busy)
     }

@@ -1,85 +1,73 @@
-//! What nodes ask each other about quotas.
+//! Responds to the messages that other nodes, and this node's control plane, send about quotas.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
-use serde::{Deserialize, Serialize};
-use turnpike_cluster::{Cluster, Message};
+use tokio::time::{sleep, timeout};
+use turnpike_cluster::Message;
 
-use super::days::calendar::{Calendar, Reading};
-use super::days::clocks::{ClockReplies, Offset};
-use super::days::day::Day;
+use super::cluster_host::{AskClock, ClusterLedger, RecallTokens};
+use super::host::Host;
+use super::report::Report;
+use turnpike_catalog::QuotaBalance;
+use turnpike_catalog::usage::{AskPause, AskReport};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
+use turnpike_observe::tasks;
 
-/// Timeout for an answer. A node that exceeds it has nothing to spare.
-const REPLY_TIMEOUT: Duration = Duration::from_millis(500);
+/// Maximum time for which the bookkeeper pauses, and that a request for a pause waits.
+const MAX_PAUSE: Duration = Duration::from_secs(1);
+/// Time after which a node before 0.5.0 gets its reply, even if the commit is still in flight.
+const GIVE_UP_TIMEOUT: Duration = Duration::from_millis(350);
 
-/// Asks a node to give back the tokens of a key's quota that it can spare. Answered when others can
-/// lease them: whether there were any.
-#[derive(Serialize, Deserialize)]
-struct RecallTokens {
-    plan: String,
-    key: String,
-}
-
-impl Message for RecallTokens {
-    const NAME: &'static str = "usage/tokens";
-    type Reply = bool;
-}
-
-/// Asks a node what its clock says, and which day it is.
-#[derive(Serialize, Deserialize)]
-struct AskClock;
-
-impl Message for AskClock {
-    const NAME: &'static str = "usage/clock";
-    /// Nanoseconds since 1970, and the day by the node's calendar.
-    type Reply = (u64, Day);
-}
-
-/// Asks the other voters for their time.
-pub(crate) async fn ask_clocks(cluster: &Cluster, reading: Reading) -> ClockReplies {
-    let voters = cluster.roster().voter_ids();
-    let asked = voters.iter().filter(|node| **node != cluster.id()).map(|&node| async move {
-        let (theirs, day) = cluster.send(node, AskClock, REPLY_TIMEOUT).await.ok()?;
-        // As in NTP, the other clock is taken to have been read halfway between call and answer.
-        let own = reading.midpoint();
-        let ahead = Offset::try_from(i128::from(theirs) - i128::from(own));
-        Some((ahead.unwrap_or(if own < theirs { Offset::MAX } else { Offset::MIN }), day))
+/// Registers the handlers.
+pub(super) fn respond(ledger: &Arc<ClusterLedger>) {
+    handle(ledger, |ledger, report: Report| async move { ledger.receive(report).await });
+    handle(ledger, |ledger, AskClock| async move {
+        (ledger.calendar.read().now(), ledger.calendar.vote())
     });
-    let answers = join_all(asked.collect::<Vec<_>>()).await.into_iter().flatten().collect();
-    ClockReplies { answers, members: voters.len(), is_learner: !voters.contains(&cluster.id()) }
-}
-
-/// Asks all other nodes to give back tokens that they can spare. Returns whether one did.
-pub(crate) async fn recall(cluster: &Cluster, plan: &UsagePlanId, keys: &[&ApiKeyId]) -> bool {
-    let others = &cluster.other_ids();
-    let asked =
-        keys.iter().map(|key| {
-            let message = RecallTokens { plan: plan.to_string(), key: key.to_string() };
-            async move {
-                cluster.ask_each(others, &message, REPLY_TIMEOUT).await.into_values().any(|it| it)
-            }
+    handle(ledger, |ledger, AskReport { only, within }| async move {
+        match only {
+            Some((plan, keys)) => timeout(within, ledger.flush(&plan, &keys, false)).await.is_ok(),
+            None => timeout(within, ledger.flush_all()).await.is_ok(),
+        }
+    });
+    handle(ledger, |ledger, AskPause(duration)| async move {
+        let pause = timeout(MAX_PAUSE, ledger.pause_bookkeeper()).await;
+        tasks::spawn(async move {
+            sleep(duration.min(MAX_PAUSE)).await;
+            drop(pause);
         });
-    join_all(asked.collect::<Vec<_>>()).await.contains(&true)
+    });
+
+    // Nodes before 0.5.0 read only the counts and the grants, so this node makes those exact first.
+    handle(ledger, |ledger, RecallTokens(plan, key)| async move {
+        give_up(&ledger, &plan, &[key]).await.unwrap_or(true)
+    });
+    let own = Arc::clone(ledger);
+    ledger.host.catalog.on_return_request(move |plan, key| {
+        let ledger = Arc::clone(&own);
+        async move { give_up(&ledger, &plan, &[key]).await.is_some() }
+    });
+    let own = Arc::clone(ledger);
+    ledger.host.catalog.on_balance_request_async(move |plan, keys| {
+        let ledger = Arc::clone(&own);
+        async move {
+            let is_settled = give_up(&ledger, &plan, &keys).await.is_some();
+            let unsettled = keys.iter().filter(|_| !is_settled).map(ApiKeyId::to_string);
+            unsettled.map(|key| QuotaBalance { key, day: 0, unspent: 0, uncounted: 0 }).collect()
+        }
+    });
 }
 
-/// Answers other nodes. `give_back` gives back the tokens of a key that can be spared, and says
-/// whether there were any.
-pub(crate) fn answer<F>(
-    cluster: &Cluster,
-    calendar: &Arc<Calendar>,
-    give_back: impl Fn(UsagePlanId, ApiKeyId) -> F + Send + Sync + 'static,
-) where
-    F: Future<Output = bool> + Send + 'static,
+fn handle<M: Message, F>(ledger: &Arc<ClusterLedger>, handler: fn(Arc<ClusterLedger>, M) -> F)
+where
+    F: Future<Output = M::Reply> + Send + 'static,
 {
-    cluster.receive(move |_, RecallTokens { plan, key }| {
-        give_back(UsagePlanId::new(plan), ApiKeyId::new(key))
-    });
-    let calendar = Arc::clone(calendar);
-    cluster.receive(move |_, AskClock| {
-        let time = (calendar.read().now(), calendar.vote());
-        async move { time }
-    });
+    let own = Arc::clone(ledger);
+    ledger.host.catalog.cluster().receive(move |_, message| handler(Arc::clone(&own), message));
+}
+
+/// Reports these keys, and gives up their claims. Returns whether there were any; `None` after a timeout.
+async fn give_up(ledger: &ClusterLedger, plan: &UsagePlanId, keys: &[ApiKeyId]) -> Option<bool> {
+    timeout(GIVE_UP_TIMEOUT + ledger.host.delay(), ledger.flush(plan, keys, true)).await.ok()
 }

@@ -3,31 +3,27 @@
 use std::collections::HashMap;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use actix::{Actor, Addr, ArbiterHandle};
-use futures_util::future::join_all;
+use actix::{Actor, Addr, Arbiter, ArbiterHandle};
+use actix_web::rt::spawn;
 use parking_lot::Mutex;
-use tokio::time::Instant;
-use turnpike_cluster::Cluster;
+use tokio::time::{Instant, sleep, timeout};
 
-use super::actor::{Close, Observe, Observed, PlanActor, Recall, Resume, Withdraw};
-use super::cluster_store::ClusterStore;
+use super::actor::{Observe, Observed, PlanActor};
+use super::cluster_host::{ClusterHost, ClusterLedger};
 use super::days::calendar::Calendar;
 use super::days::open_day;
-use super::handle::PlanHandle;
-use super::inbox::PlanInbox;
+use super::host::{Host, has_plans};
 use super::keys::key_access::{KeyAccess, PlanKey};
 use super::keys::key_lookup::{Found, find};
 use super::keys::last_use::{self, KeyUses, UseTracker};
 use super::limits::Limits;
 use super::peers;
-use super::quota::leases::{MAX_RESERVES, revoke_tokens};
+use super::quota::journal::JournalFile;
 use super::quota::leftovers;
-use super::quota::local_quota::LocalQuota;
-use super::quota::usage_changes::CLOSE_TIMEOUT;
-use turnpike_catalog::{Catalog, ChangeListener, QuotaBalance, keys};
+use turnpike_catalog::{Catalog, ChangeListener, keys};
 use turnpike_model::id::{ApiId, ApiKeyId, StageName, UsagePlanId};
 use turnpike_model::rest::{HolderValue, UsagePlan};
 use turnpike_observe::clock::Clock;
@@ -39,15 +35,8 @@ const REFRESH_INTERVAL: Duration = Duration::from_millis(250);
 /// Interval between comparisons of clocks. They are compared with each refresh until a majority has
 /// answered, and while this node's calendar says another day than is open.
 const CLOCK_INTERVAL: Duration = Duration::from_secs(10);
-/// Time that a withdrawal or a usage report waits for a key's commits.
-const COMMIT_TIMEOUT: Duration = Duration::from_millis(500);
-/// Time after which a recall is answered although its tokens are still on their way. The node that
-/// asks waits longer, and then asks again.
-const RECALL_TIMEOUT: Duration = Duration::from_millis(250);
-/// Time that a node that stops has for each key, in addition to [`CLOSE_TIMEOUT`].
-const CLOSE_PER_KEY: Duration = Duration::from_micros(150);
-/// Interval between checks of a key's commits.
-const COMMIT_POLL: Duration = Duration::from_millis(10);
+/// Time that a starting node waits for the current day, and for the return of [`leftovers`].
+const START_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The usage plans and API keys that are in use on this node. Cheap to clone.
 #[derive(Clone)]
@@ -59,8 +48,8 @@ pub struct PlanRegistry {
 pub struct Settings {
     /// Holds keys, plans and usage.
     pub catalog: Catalog,
-    /// Reaches the other nodes.
-    pub cluster: Cluster,
+    /// The node's data directory.
+    pub data: PathBuf,
     /// Tells the time.
     pub clock: Clock,
     /// Threads for the plans' actors; at least one.
@@ -68,7 +57,9 @@ pub struct Settings {
 }
 
 struct Shared {
-    store: Arc<ClusterStore>,
+    ledger: Arc<ClusterLedger>,
+    /// The thread of the reports. On the leader, all nodes depend on it, so it compiles no stages.
+    reporting: ArbiterHandle,
     threads: Vec<ArbiterHandle>,
     /// Number of changes of keys and plans that this node has seen.
     changes: AtomicU64,
@@ -76,93 +67,50 @@ struct Shared {
     /// The account key of each linked key that was granted access since its last change.
     links: Mutex<HashMap<ApiKeyId, ApiKeyId>>,
     uses: Arc<KeyUses>,
-    /// The file for [`leftovers`].
-    file: OnceLock<PathBuf>,
 }
 
 /// A plan that is in use.
 struct ActivePlan {
-    handle: PlanHandle,
+    actor: Addr<PlanActor>,
+    /// The limits that its keys share, once one of them was looked up.
+    limits: Option<Arc<Limits>>,
     keys: HashMap<ApiKeyId, Arc<PlanKey>>,
 }
 
-impl ActivePlan {
-    /// Revokes everything that follows from the plan as it was: access has to be looked up again,
-    /// and tokens are given back.
-    fn revoke(&self) {
-        self.keys.values().for_each(|key| key.revoke_access());
-        let returned = self.keys.values().filter_map(|key| revoke_tokens(&key.quota)).collect();
-        self.handle.plan_changed(returned);
-    }
-}
-
 impl PlanRegistry {
-    /// Starts with no keys or plans in use. Must be called in an actix arbiter.
-    pub fn start(settings: Settings) -> Self {
-        let Settings { catalog, cluster, clock, threads } = settings;
-        let store = Arc::new(ClusterStore::new(catalog, cluster, Calendar::new(clock)));
-        let changes = AtomicU64::new(0);
-        let (plans, links) = (Mutex::default(), Mutex::default());
-        let uses = Arc::default();
-        actix_web::rt::spawn(last_use::record(Arc::downgrade(&uses), store.catalog.clone()));
-        let shared =
-            Arc::new(Shared { store, threads, changes, plans, links, uses, file: OnceLock::new() });
-        let registry = Self { shared };
-        registry.answer_others();
-        actix_web::rt::spawn(refresh(Arc::downgrade(&registry.shared)));
-        registry
-    }
-
-    /// Sets the file in which [`close`](Self::close) saves the tokens that it could not return, and
-    /// returns the tokens that the file has now. Without a majority, that continues in the background.
-    pub async fn with_file(self, file: PathBuf) -> Self {
-        let file = self.shared.file.get_or_init(|| file).clone();
-        if let Some(all) = leftovers::load(&file) {
-            let (store, within) =
-                (Arc::downgrade(&self.shared.store), self.time_to_return(all.len()));
-            let returning = actix_web::rt::spawn(leftovers::return_saved(store, file, all));
-            // The node serves nothing during this wait.
-            if self.shared.store.cluster.health().has_majority {
+    /// Continues from the journal of the last process. With a majority, this returns when the node has
+    /// its allowances. Must be called in an actix arbiter.
+    pub async fn start(settings: Settings) -> Self {
+        let Settings { catalog, data, clock, threads } = settings;
+        let (changes, plans, links, uses) = Default::default();
+        spawn(last_use::record(Arc::downgrade(&uses), catalog.clone()));
+        let (journal, recovered) = JournalFile::open(data.join("usage-journal"));
+        let (host, calendar) = (ClusterHost::new(catalog), Calendar::new(clock));
+        let ledger = Arc::new(ClusterLedger::new(host, calendar, journal, &recovered));
+        peers::respond(&ledger);
+        let (reporting, own) = (Arbiter::new().handle(), Arc::clone(&ledger));
+        reporting.spawn_fn(|| drop(spawn(async move { own.run().await })));
+        let (file, own) = (data.join("quota-tokens"), Arc::clone(&ledger));
+        let returning = leftovers::load(&file)
+            .map(|all| spawn(async move { leftovers::return_saved(&own.host, file, all).await }));
+        let shared = Arc::new(Shared { ledger, reporting, threads, changes, plans, links, uses });
+        spawn(refresh(Arc::downgrade(&shared)));
+        let ledger = &shared.ledger;
+        if ledger.host.members().leader.is_some() && ledger.host.read(has_plans) {
+            let _ = timeout(START_TIMEOUT, open_day::agree(&ledger.host, &ledger.calendar)).await;
+            if let Some(returning) = returning {
                 tracing::info!("waiting for the return of unused quota tokens");
-                let _ = tokio::time::timeout(within, returning).await;
+                let _ = timeout(START_TIMEOUT, returning).await;
             }
+            ledger.changed(None);
+            ledger.ready().await;
         }
-        self
+        spawn(compare_clocks(Arc::downgrade(ledger)));
+        Self { shared }
     }
 
-    fn time_to_return(&self, keys: usize) -> Duration {
-        CLOSE_TIMEOUT
-            + CLOSE_PER_KEY * keys.min(MAX_RESERVES) as u32
-            + self.shared.store.cluster.allowance()
-    }
-
-    /// The catalog and the cluster.
-    pub(crate) fn store(&self) -> &ClusterStore {
-        &self.shared.store
-    }
-
-    fn answer_others(&self) {
-        let ClusterStore { catalog, cluster, calendar, .. } = &*self.shared.store;
-        let registry = self.clone();
-        peers::answer(cluster, calendar, move |plan, key| {
-            let registry = registry.clone();
-            async move { registry.give_back(&plan, key).await }
-        });
-        let registry = self.clone();
-        catalog.on_balance_request_async(move |plan, keys| {
-            let registry = registry.clone();
-            async move { registry.held(&plan, &keys).await }
-        });
-        let registry = self.clone();
-        catalog.on_return_request(move |plan, key| {
-            let registry = registry.clone();
-            async move { registry.withdraw(plan, key).await }
-        });
-        let registry = self.clone();
-        catalog.on_resume_request(move |plan, key| {
-            // If the mailbox is full, the pause ends by its timeout.
-            let _ = registry.shared.actor(&plan).map(|actor| actor.try_send(Resume(key)));
-        });
+    pub(super) fn ledger(&self) -> &ClusterLedger {
+        &self.shared.ledger
     }
 
     /// What the key with this value may do at a stage. None if no such key is enabled, or none of
@@ -175,14 +123,14 @@ impl PlanRegistry {
     ) -> Result<Option<Arc<KeyAccess>>, turnpike_catalog::Error> {
         let before = self.shared.changes.load(Ordering::Acquire);
         let Some(Found { key, linked, plan, is_of_customer }) =
-            find(&self.shared.store, value, api, stage)?
+            find(&self.shared.ledger, value, api, stage)?
         else {
             return Ok(None);
         };
         let link = linked.as_ref().map(|linked| (linked.id.clone(), key.clone()));
         let tracker = is_of_customer.then(|| UseTracker::new(&self.shared.uses));
-        let access =
-            self.plan_key(key, plan).grant(HolderValue::shown(value), linked, tracker, api, stage);
+        let (key, limits) = self.plan_key(key, plan);
+        let access = key.grant(limits, HolderValue::shown(value), linked, tracker, api, stage);
         // The link is noted after the grant, so a change that removes the note revokes the access.
         if let Some((linked, account)) = link {
             self.shared.links.lock().insert(linked, account);
@@ -195,199 +143,96 @@ impl PlanRegistry {
     }
 
     /// A key in its plan as the plan is now. Both come into use with this if they were not.
-    fn plan_key(&self, key: ApiKeyId, plan: UsagePlan) -> Arc<PlanKey> {
+    fn plan_key(&self, key: ApiKeyId, plan: UsagePlan) -> (Arc<PlanKey>, Arc<Limits>) {
         let mut plans = self.shared.plans.lock();
-        let count = plans.len();
-        let active =
-            plans.entry(plan.id.clone()).or_insert_with(|| self.shared.activate(&plan.id, count));
-        if let Some(known) = active.keys.get(&key) {
-            if known.quota.limits.load().plan != plan {
-                known.quota.limits.store(Arc::new(Limits::new(plan)));
-            }
-            return Arc::clone(known);
-        }
-        // All keys of a plan share its limits, as long as the plan has not changed.
-        let limits = active.keys.values().next().map(|other| other.quota.limits.load_full());
-        let limits = limits
-            .filter(|limits| limits.plan == plan)
-            .unwrap_or_else(|| Arc::new(Limits::new(plan)));
-        let store = &self.shared.store;
-        let added = Arc::new(PlanKey::new(
-            LocalQuota::new(key.clone(), limits),
-            active.handle.clone(),
-            Arc::clone(&store.calendar),
-            store.limiter.clone(),
-            store.catalog.clone(),
-        ));
-        active.keys.insert(key, Arc::clone(&added));
-        active.handle.add_key(&added.quota);
-        added
-    }
-
-    /// The unspent tokens and the unrecorded requests of these keys on this node. Each key is read
-    /// while none of its commits is in flight, unless the timeout expires first.
-    async fn held(&self, plan: &UsagePlanId, keys: &[ApiKeyId]) -> Vec<QuotaBalance> {
-        let mut waiting: Vec<Arc<LocalQuota>> = match self.shared.plans.lock().get(plan) {
-            Some(plan) => {
-                keys.iter().filter_map(|key| Some(Arc::clone(&plan.keys.get(key)?.quota))).collect()
-            }
-            None => Vec::new(),
-        };
-        let deadline = Instant::now() + COMMIT_TIMEOUT + self.shared.store.cluster.allowance();
-        let mut all = Vec::new();
-        loop {
-            let is_last = Instant::now() >= deadline;
-            waiting.retain(|quota| {
-                let (balances, is_settled) = quota.settlement.observe(|| quota.balances());
-                if is_settled || is_last {
-                    all.extend(balances);
-                }
-                !is_settled
-            });
-            if waiting.is_empty() || is_last {
-                let unsettled = |key| QuotaBalance { key, day: 0, unspent: 0, uncounted: 0 };
-                all.extend(waiting.iter().map(|quota| unsettled(quota.key.to_string())));
-                return all;
-            }
-            tokio::time::sleep(COMMIT_POLL).await;
-        }
-    }
-
-    /// Gives back the tokens of a key that can be spared. Returns whether there were any.
-    async fn give_back(&self, plan: &UsagePlanId, key: ApiKeyId) -> bool {
-        let quota = |plan: &ActivePlan| Some(Arc::clone(&plan.keys.get(&key)?.quota));
-        let quota = self.shared.plans.lock().get(plan).and_then(quota);
-        let Some((actor, quota)) = self.shared.actor(plan).zip(quota) else { return false };
-        let deadline = Instant::now() + RECALL_TIMEOUT + self.shared.store.cluster.allowance();
-        let is_returning = actor.send(Recall(key)).await.unwrap_or(false);
-        while is_returning && !quota.returning.is_empty() && Instant::now() < deadline {
-            tokio::time::sleep(COMMIT_POLL).await;
-        }
-        is_returning
-    }
-
-    /// Gives back all tokens of a key. Returns whether that succeeded in time.
-    async fn withdraw(&self, plan: UsagePlanId, key: ApiKeyId) -> bool {
-        // Without an actor the plan is not in use here, so there are no tokens.
-        let Some(actor) = self.shared.actor(&plan) else { return true };
-        let deadline = Instant::now() + COMMIT_TIMEOUT + self.shared.store.cluster.allowance();
-        while Instant::now() < deadline {
-            if actor.send(Withdraw(key.clone())).await.unwrap_or(true) {
-                return true;
-            }
-            tokio::time::sleep(COMMIT_POLL).await;
-        }
-        false
+        let active = self.shared.activate(&mut plans, plan.id.clone());
+        let key = active.keys.entry(key).or_insert_with_key(|key| {
+            Arc::new(PlanKey::new(Arc::clone(&self.shared.ledger), &plan.id, key.clone()))
+        });
+        active.limits.take_if(|limits| limits.plan != plan);
+        (
+            Arc::clone(key),
+            Arc::clone(active.limits.get_or_insert_with(|| Arc::new(Limits::new(plan)))),
+        )
     }
 
     /// The state of every plan's actor.
     pub async fn observe(&self) -> Vec<Observed> {
+        let actors =
+            Vec::from_iter(self.shared.plans.lock().values().map(|plan| plan.actor.clone()));
         let mut all = Vec::new();
-        for actor in self.shared.actors() {
+        for actor in actors {
             all.extend(actor.send(Observe).await);
         }
         all
     }
 
-    /// Gives back all tokens, as far as that is possible within a few seconds. Requests that come
-    /// later find none. Returns whether this node has nothing left to record.
+    /// Reports all counts, as far as that is possible within a few seconds. Later requests are rejected.
+    /// Returns whether this node has nothing left to report.
     pub async fn close(&self) -> bool {
-        let closing =
-            self.shared.actors().into_iter().map(|actor| async move { actor.send(Close).await });
-        let closing = join_all(closing.collect::<Vec<_>>());
-        let keys: usize = self.shared.plans.lock().values().map(|plan| plan.keys.len()).sum();
-        let within = self.time_to_return(keys);
-        let closed = tokio::time::timeout(within, closing).await;
-        if closed.is_err() {
-            tracing::warn!("failed to return all unused quota tokens within {within:?}");
+        let has_reported = self.shared.ledger.close().await;
+        self.shared.reporting.stop();
+        if !has_reported {
+            tracing::info!(
+                "the cluster has not confirmed all usage; the next start will report it"
+            );
         }
-        self.shared.save_leftovers();
-        let has_leftovers = self.shared.file.get().is_some_and(|file| file.exists());
-        // A deleted plan's actor has stopped, and has nothing to record.
-        !has_leftovers && closed.is_ok_and(|plans| plans.into_iter().all(|it| it.unwrap_or(true)))
+        has_reported
     }
 }
 
 impl ChangeListener for PlanRegistry {
     fn changed(&self, key: &str) {
+        self.shared.ledger.changed(Some(key));
         self.shared.changed(key);
     }
 
     fn reload(&self) {
         self.shared.changes.fetch_add(1, Ordering::AcqRel);
         self.shared.links.lock().clear();
-        self.shared.store.refresh_open_day();
-        for plan in self.shared.plans.lock().values() {
-            plan.revoke();
-            plan.keys.values().for_each(|key| key.set_gone(!key.is_member()));
-        }
+        self.shared.ledger.changed(None);
+        let plans = Vec::from_iter(self.shared.plans.lock().keys().cloned());
+        plans.iter().for_each(|plan| self.shared.plan_changed(plan, None));
     }
 }
 
 impl Shared {
-    /// Starts the actor of a plan that comes into use, on the next thread in turn.
-    fn activate(self: &Arc<Self>, id: &UsagePlanId, count: usize) -> ActivePlan {
-        let inbox = Arc::<PlanInbox>::default();
-        let (shared, plan) = (Arc::downgrade(self), id.clone());
-        let forget =
-            move |key: &ApiKeyId| shared.upgrade().is_some_and(|shared| shared.forget(&plan, key));
-        let store = Arc::downgrade(&self.store);
-        let actor = PlanActor::new(store, id.clone(), Arc::clone(&inbox), forget);
-        let thread = &self.threads[count % self.threads.len()];
-        let actor = PlanActor::start_in_arbiter(thread, |_| actor);
-        ActivePlan { handle: PlanHandle { actor, inbox }, keys: HashMap::new() }
+    /// Finds a plan. If it comes into use, its actor starts on the next thread in turn.
+    fn activate<'a>(
+        self: &Arc<Self>,
+        plans: &'a mut HashMap<UsagePlanId, ActivePlan>,
+        id: UsagePlanId,
+    ) -> &'a mut ActivePlan {
+        let thread = &self.threads[plans.len() % self.threads.len()];
+        plans.entry(id).or_insert_with_key(|id| {
+            let (shared, plan) = (Arc::downgrade(self), id.clone());
+            let forget = move || shared.upgrade().iter().for_each(|it| it.forget_idle_keys(&plan));
+            let actor = PlanActor {
+                ledger: Arc::clone(&self.ledger),
+                plan: id.clone(),
+                forget_idle_keys: Box::new(forget),
+                cut_off: Default::default(),
+            };
+            let actor = PlanActor::start_in_arbiter(thread, |_| actor);
+            ActivePlan { actor, limits: None, keys: HashMap::new() }
+        })
     }
 
-    fn save_leftovers(&self) {
-        let mut all = Vec::new();
-        for (id, plan) in &*self.plans.lock() {
-            all.extend(
-                plan.keys.values().flat_map(|it| leftovers::take(&*self.store, id, &it.quota)),
-            );
-        }
-        let Some(file) = self.file.get().filter(|_| !all.is_empty()) else { return };
-        match leftovers::save(file, &all) {
-            Ok(()) => {
-                tracing::info!(keys = all.len(), "the next start will return unused quota tokens")
-            }
-            Err(error) => {
-                tracing::warn!(%error, ?file, "failed to save unused quota tokens; they count as requests")
-            }
-        }
-    }
-
-    fn actor(&self, plan: &UsagePlanId) -> Option<Addr<PlanActor>> {
-        self.plans.lock().get(plan).map(|plan| plan.handle.actor.clone())
-    }
-
-    fn actors(&self) -> Vec<Addr<PlanActor>> {
-        self.plans.lock().values().map(|plan| plan.handle.actor.clone()).collect()
-    }
-
-    /// Removes a key, unless a request or a worker's cache still uses it. Returns whether it did.
-    fn forget(&self, plan: &UsagePlanId, key: &ApiKeyId) -> bool {
+    /// Removes a plan's idle keys, once no request and no worker's cache uses them.
+    fn forget_idle_keys(&self, plan: &UsagePlanId) {
         let mut plans = self.plans.lock();
-        let Some(plan) = plans.get_mut(plan) else { return true };
-        if let Some(known) = plan.keys.get(key) {
-            known.revoke_access();
-            if Arc::strong_count(known) > 1 {
-                return false;
+        let Some(plan) = plans.get_mut(plan) else { return };
+        plan.keys.retain(|_, key| {
+            let is_idle = key.is_idle();
+            if is_idle {
+                key.revoke_access();
             }
-        }
-        plan.keys.remove(key);
-        true
+            !is_idle || Arc::strong_count(key) > 1
+        });
     }
 
     fn changed(&self, key: &str) {
-        if key == keys::open_day().as_str() {
-            self.store.refresh_open_day();
-        } else if let Some((plan, key)) = keys::parse_usage(key) {
-            let plans = self.plans.lock();
-            if let Some(known) = plans.get(&plan).and_then(|plan| plan.keys.get(&key)) {
-                known.quota.reopen();
-            }
-        } else if let Some(key) = keys::parse_api_key(key).or_else(|| keys::parse_api_key_link(key))
-        {
+        if let Some(key) = keys::parse_api_key(key).or_else(|| keys::parse_api_key_link(key)) {
             self.changes.fetch_add(1, Ordering::AcqRel);
             let key = self.links.lock().remove(&key).unwrap_or(key);
             let plans = self.plans.lock();
@@ -404,37 +249,43 @@ impl Shared {
         let mut plans = self.plans.lock();
         let Some(plan) = plans.get(id) else { return };
         if let Some(key) = key {
-            let Some(known) = plan.keys.get(key) else { return };
-            known.revoke_access();
-            // A key that returns to the plan may have used these tokens' share in another one.
-            plan.handle.plan_changed(Vec::from_iter(revoke_tokens(&known.quota)));
-            return known.set_gone(!known.is_member());
+            return plan.keys.get(key).iter().for_each(|key| key.revoke_access());
         }
-        plan.revoke();
-        let exists = self.store.catalog.read(|documents| documents.exists(&keys::usage_plan(id)));
-        if let Some(deleted) = (!exists).then(|| plans.remove(id)).flatten() {
-            deleted.keys.values().for_each(|key| key.set_gone(true));
-            deleted.handle.plan_deleted();
+        plan.keys.values().for_each(|key| key.revoke_access());
+        if !self.ledger.host.read(|documents| documents.exists(&keys::usage_plan(id))) {
+            plans.remove(id);
         }
     }
 }
 
-/// Keeps what is known of clocks and members up to date.
-///
-/// Clocks are compared once a quota has been in use anywhere, on all nodes: even a node that serves
-/// no requests with quotas for days has a say in which day it is.
+/// Follows the members. A plan in which this node has leases needs its actor even without requests.
 async fn refresh(shared: Weak<Shared>) {
-    let mut compared: Option<Instant> = None;
     while let Some(shared) = shared.upgrade() {
-        let store = &shared.store;
-        store.limiter.refresh();
-        store.refresh_open_day();
-        let calendar = &store.calendar;
+        shared.ledger.host.limiter.refresh();
+        shared.ledger.tick();
+        for plan in shared.ledger.plans_with_leases() {
+            let mut plans = shared.plans.lock();
+            if shared.ledger.host.read(|documents| documents.exists(&keys::usage_plan(&plan))) {
+                shared.activate(&mut plans, plan);
+            } else {
+                shared.ledger.review(&plan);
+            }
+        }
+        drop(shared);
+        sleep(REFRESH_INTERVAL).await;
+    }
+}
+
+/// Compares clocks once a plan has existed, on all nodes: even a node that serves no requests with
+/// quotas for days has a say in which day it is.
+async fn compare_clocks(ledger: Weak<ClusterLedger>) {
+    let mut compared: Option<Instant> = None;
+    while let Some(ledger) = ledger.upgrade() {
+        let (host, calendar) = (&ledger.host, &ledger.calendar);
         let is_due =
             compared.is_none_or(|last| last.elapsed() >= CLOCK_INTERVAL) || calendar.is_doubtful();
-        let is_used = calendar.open_day() != 0 || !shared.plans.lock().is_empty();
-        if is_due && is_used {
-            match open_day::agree(&**store, calendar).await {
+        if is_due && (calendar.open_day() != 0 || host.read(has_plans)) {
+            match open_day::agree(host, calendar).await {
                 Ok(None) => {}
                 Ok(Some(ahead)) => {
                     metrics::record_clock(ahead);
@@ -448,7 +299,7 @@ async fn refresh(shared: Weak<Shared>) {
                 }
             }
         }
-        drop(shared);
-        tokio::time::sleep(REFRESH_INTERVAL).await;
+        drop(ledger);
+        sleep(REFRESH_INTERVAL).await;
     }
 }

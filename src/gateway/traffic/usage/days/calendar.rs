@@ -14,7 +14,6 @@ use tokio::time::Instant;
 
 use super::clocks::Offset;
 use super::day::Day;
-use turnpike_model::rest::usage::OpenDay;
 use turnpike_observe::clock::Clock;
 
 /// Largest difference from the machine's clock that is followed at once.
@@ -35,16 +34,8 @@ pub(crate) struct Calendar {
     is_sure: AtomicBool,
     /// Since when the machine's clock has differed by more than a small step.
     stepped: Mutex<Option<Instant>>,
-    pub(crate) open: KnownOpenDay,
-}
-
-/// The day whose quotas are open, as this node knows it. Read without a lock.
-#[derive(Debug, Default)]
-pub(crate) struct KnownOpenDay {
-    /// Zero while it is not known.
-    day: AtomicU32,
-    /// The day by this node's calendar when others were last asked.
-    asked: AtomicU32,
+    /// The day whose quotas are open; zero while it is not known.
+    open: AtomicU32,
 }
 
 /// What the machine's clock said at a moment. Unlike the clock, it can't be set afterwards.
@@ -52,30 +43,6 @@ pub(crate) struct KnownOpenDay {
 pub(crate) struct Reading {
     clock: u64,
     at: Instant,
-}
-
-impl KnownOpenDay {
-    /// The open day; zero while it is not known.
-    pub(crate) fn get(&self) -> Day {
-        self.day.load(Ordering::Acquire)
-    }
-
-    /// Follows the catalog's document.
-    pub(crate) fn set(&self, open: Option<OpenDay>) {
-        self.day.store(open.map_or(0, |open| open.day), Ordering::Release);
-    }
-
-    /// Notes that others were asked on this day by the own calendar.
-    pub(crate) fn others_asked(&self, own: Day) {
-        self.asked.store(own, Ordering::Release);
-    }
-
-    /// Whether the open day is known, and either is the own calendar's day or was confirmed by
-    /// others since the two differ.
-    fn is_settled(&self, own: Day) -> bool {
-        let day = self.get();
-        day != 0 && (day == own || self.asked.load(Ordering::Acquire) == own)
-    }
 }
 
 impl Reading {
@@ -99,7 +66,7 @@ impl Calendar {
             origin,
             is_sure: AtomicBool::new(false),
             stepped: Mutex::new(None),
-            open: KnownOpenDay::default(),
+            open: AtomicU32::new(0),
         }
     }
 
@@ -168,13 +135,11 @@ impl Calendar {
 
     /// The day whose quotas are open; zero while it is not known.
     pub(crate) fn open_day(&self) -> Day {
-        self.open.get()
+        self.open.load(Ordering::Acquire)
     }
 
-    /// Whether leases may be taken of the open day. They may not while this calendar says another
-    /// day and others have not been asked.
-    pub(crate) fn is_settled(&self) -> bool {
-        self.is_sure() && self.open.is_settled(self.today())
+    pub(crate) fn set_open_day(&self, day: Day) {
+        self.open.store(day, Ordering::Release);
     }
 
     /// Whether others should be asked at once: until the clock was compared, and while this
@@ -266,17 +231,5 @@ mod tests {
         assert_eq!(calendar.vote(), 20_001, "nothing else is known");
         calendar.follow(reading, 0);
         assert_eq!((calendar.vote(), calendar.today()), (20_000, 20_000));
-    }
-
-    #[test]
-    fn no_lease_is_taken_before_others_were_asked_about_another_day() {
-        let open = KnownOpenDay::default();
-        assert!(!open.is_settled(0) && !open.is_settled(7));
-        open.set(Some(OpenDay { day: 7 }));
-        assert_eq!([6, 7, 8].map(|own| open.is_settled(own)), [false, true, false]);
-        open.others_asked(8);
-        assert_eq!([6, 7, 8].map(|own| open.is_settled(own)), [false, true, true]);
-        open.set(None);
-        assert!(!open.is_settled(8));
     }
 }

@@ -1,7 +1,7 @@
 //! What a majority of the nodes says of the time. Pure arithmetic, of moments and of days.
 //!
 //! A node whose clock is wrong when it starts would open tomorrow's quota today. So it compares
-//! with the others before it takes its first lease, and goes by what a majority says.
+//! with the others before it proposes a day, and goes by what a majority says.
 
 use super::day::Day;
 

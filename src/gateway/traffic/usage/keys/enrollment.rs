@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::sync::Mutex;
 
-use crate::usage::cluster_store::ClusterStore;
+use crate::usage::cluster_host::ClusterLedger;
 use crate::usage::rates::waiters::Waiter;
 use turnpike_catalog::{Catalog, Documents, Edit, Error, JoinError, Key, Stored, keys};
 use turnpike_model::id::{ApiId, ApiKeyId, StageName, UsagePlanId};
@@ -86,12 +86,12 @@ impl Enrollment {
     /// Ensures that the holder has an enabled key in a usage plan of the stage.
     pub(crate) async fn enroll(
         &self,
-        store: &ClusterStore,
+        ledger: &ClusterLedger,
         holder: Holder<'_>,
     ) -> Result<(), NotEnrolled> {
-        let catalog = &store.catalog;
+        let catalog = &ledger.host.catalog;
         let index = keys::api_key_by_value(&catalog.fingerprint(holder.value.stored().as_bytes()));
-        let now = store.calendar.seconds();
+        let now = ledger.calendar.seconds();
         let decide = || catalog.read(|documents| decide(documents, &index, holder, now));
         // Rejected holders do not wait, so they cannot delay others.
         decide()?;

@@ -1,7 +1,7 @@
 //! Finds the API key that has a value, and the usage plan in which its requests to a stage count.
 
 use super::key_access::LinkedKey;
-use crate::usage::cluster_store::ClusterStore;
+use crate::usage::cluster_host::ClusterLedger;
 use turnpike_catalog::{Error, keys};
 use turnpike_model::id::{ApiId, ApiKeyId, StageName};
 use turnpike_model::rest::UsagePlan;
@@ -19,13 +19,13 @@ pub(crate) struct Found {
 
 /// Returns `None` if the key is unknown, disabled or expired, or has no plan for the stage.
 pub(crate) fn find(
-    store: &ClusterStore,
+    ledger: &ClusterLedger,
     value: &str,
     api: &ApiId,
     stage: &StageName,
 ) -> Result<Option<Found>, Error> {
-    let index = keys::api_key_by_value(&store.catalog.fingerprint(value.as_bytes()));
-    store.catalog.read(|documents| {
+    let index = keys::api_key_by_value(&ledger.host.catalog.fingerprint(value.as_bytes()));
+    ledger.host.catalog.read(|documents| {
         let enabled = |id: &ApiKeyId| {
             let found = documents.get(&keys::api_key(id))?;
             Ok::<_, Error>(found.map(|found| found.value).filter(|key| key.enabled))
@@ -36,7 +36,7 @@ pub(crate) fn find(
         let linked = link.map(|link| LinkedKey { id: id.value, link: link.value });
         if let Some(LinkedKey { link, .. }) = &linked {
             match enabled(&link.account)? {
-                Some(account) if !link.has_expired(store.calendar.seconds()) => key = account,
+                Some(account) if !link.has_expired(ledger.calendar.seconds()) => key = account,
                 _ => return Ok(None),
             }
         }

@@ -1,32 +1,29 @@
-//! Tokens that a stopping node could not return, usually because its majority had stopped first.
-//! It saves them in a file, and its next process returns them.
+//! Tokens that a stopping node of 0.4.0 could not return, usually because its majority had stopped
+//! first. They count as used until the next process returns them from its file.
 //!
 //! A leftover applies only if the node has recorded nothing else for its key since. It therefore never
 //! counts twice: not after a late commit, a downgrade, or a second reading of the file.
 
-use std::fs::{self, OpenOptions};
-use std::io::{self, Write};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Weak};
 use std::time::Duration;
+use std::{fs, io};
 
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 
-use super::leases::revoke_tokens;
-use super::ledger::MAX_BATCH;
-use super::local_quota::LocalQuota;
 use crate::usage::days::day::{Day, date};
-use crate::usage::lease_store::LeaseStore;
+use crate::usage::host::Host;
 use turnpike_catalog::{Documents, Edit, Error, keys};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
 use turnpike_model::rest::Usage;
 use turnpike_observe::job_failed;
 
+/// Maximum number of leftovers in a commit.
+const MAX_BATCH: usize = 500;
 /// Delay before another attempt to return leftovers.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// One line of the file.
-#[derive(Clone, Serialize, Deserialize, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Deserialize, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Leftover {
     plan: UsagePlanId,
     key: ApiKeyId,
@@ -40,48 +37,8 @@ pub(crate) struct Leftover {
     granted: i64,
 }
 
-/// Takes all tokens of a key that are not known to have been returned.
-pub(crate) fn take(
-    store: &impl LeaseStore,
-    plan: &UsagePlanId,
-    quota: &Arc<LocalQuota>,
-) -> Vec<Leftover> {
-    drop(revoke_tokens(quota));
-    let (node, key) = (store.node(), &quota.key);
-    let of_day = |day| {
-        let name = keys::usage(plan, key, date(day)?);
-        let usage = store.read(|documents| documents.get(&name)).ok()??;
-        let [posted, leased] =
-            [&usage.value.posted, &usage.value.leased].map(|it| it.get(&node).copied());
-        let tokens = quota.returning.missing(day, posted)?;
-        Some(Leftover {
-            plan: plan.clone(),
-            key: key.clone(),
-            day,
-            tokens,
-            node,
-            posted,
-            leased,
-            granted: granted(&usage.value),
-        })
-    };
-    quota.returning.days().into_iter().filter_map(of_day).collect()
-}
-
 fn granted(usage: &Usage) -> i64 {
     usage.days.values().fold(0, |sum, day| sum.wrapping_add(day.granted))
-}
-
-/// Appends to the file, because it may still have the leftovers of an earlier process.
-pub(crate) fn save(file: &Path, leftovers: &[Leftover]) -> io::Result<()> {
-    let mut lines = Vec::new();
-    for leftover in leftovers {
-        lines.push(b'\n');
-        serde_json::to_writer(&mut lines, leftover)?;
-    }
-    let mut file = OpenOptions::new().create(true).append(true).open(file)?;
-    file.write_all(&lines)?;
-    file.sync_all()
 }
 
 /// Reads the file's leftovers, sorted.
@@ -101,12 +58,11 @@ pub(crate) fn load(file: &Path) -> Option<Vec<Leftover>> {
 }
 
 /// Returns the file's leftovers as soon as the cluster is available, and then deletes the file.
-pub(crate) async fn return_saved(store: Weak<impl LeaseStore>, file: PathBuf, all: Vec<Leftover>) {
+pub(crate) async fn return_saved(host: &impl Host, file: PathBuf, all: Vec<Leftover>) {
     // A batch that conflicts is halved, so that one busy key does not hold up the others.
     let mut batches = Vec::from_iter(all.chunks(MAX_BATCH));
     while let Some(batch) = batches.pop() {
-        let Some(store) = store.upgrade() else { return };
-        match record(&*store, batch).await {
+        match record(host, batch).await {
             Ok(()) => {}
             Err(Error::Conflict { .. }) => batches.extend(batch.chunks(batch.len().div_ceil(2))),
             Err(error) => {
@@ -120,12 +76,12 @@ pub(crate) async fn return_saved(store: Weak<impl LeaseStore>, file: PathBuf, al
 }
 
 /// Returns sorted leftovers in one commit.
-pub(crate) async fn record(store: &impl LeaseStore, leftovers: &[Leftover]) -> Result<(), Error> {
-    store.fresh().await?;
-    let (node, number) = (store.node(), store.unique_number());
-    let edit = store.read(|documents| edit(documents, leftovers, node, number))?;
+async fn record(host: &impl Host, leftovers: &[Leftover]) -> Result<(), Error> {
+    host.fresh().await?;
+    let (node, number) = (host.node(), host.random());
+    let edit = host.read(|documents| edit(documents, leftovers, node, number))?;
     if let Some(edit) = edit {
-        store.commit(edit).await?;
+        host.commit(edit).await?;
     }
     Ok(())
 }

@@ -1,0 +1,95 @@
+//! A node's report to the bookkeeper. Journals store it too, so its encoding must not change.
+
+use serde::{Deserialize, Serialize};
+use smallvec::SmallVec;
+use turnpike_cluster::Message;
+
+use turnpike_catalog::usage::{Receipt, Seat, SeatId};
+use turnpike_catalog::{Documents, keys};
+use turnpike_model::id::{ApiKeyId, UsagePlanId};
+
+/// Maximum number of lines in a report.
+pub(crate) const MAX_LINES: usize = 2000;
+
+/// Amounts by day since 1970.
+pub(crate) type Counts = SmallVec<[(u32, u64); 1]>;
+
+/// Identifies a report.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct ReportId {
+    pub(crate) seat: SeatId,
+    pub(crate) number: u64,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Report {
+    pub(crate) id: ReportId,
+    /// The report that this one must follow directly. A first report has none, and no lines.
+    pub(crate) previous: Option<ReportId>,
+    pub(crate) node: u64,
+    pub(crate) is_voter: bool,
+    /// See [`Seat::day`].
+    pub(crate) day: u32,
+    /// Whether leases have to be deducted from the grants, for nodes before 0.5.0.
+    pub(crate) is_mixed: bool,
+    /// See [`Receipt::is_busy`].
+    pub(crate) is_busy: bool,
+    /// Whether the node has reported everything, and gives up its seat.
+    pub(crate) is_last: bool,
+    /// The seat's changed allowances.
+    pub(crate) allowances: Vec<(UsagePlanId, u64)>,
+    pub(crate) lines: Vec<Line>,
+}
+
+/// The counts and the needs of one key.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Line {
+    pub(crate) plan: UsagePlanId,
+    pub(crate) key: ApiKeyId,
+    /// Amounts by day since 1970.
+    pub(crate) counts: Vec<(u32, u64)>,
+    pub(crate) need: Need,
+}
+
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Need {
+    /// The sum of the amounts of the waiting requests, and the smallest of them.
+    pub(crate) wanted: u64,
+    pub(crate) least: u64,
+    /// If the node gives up its claim: the most that it will admit until it sees the receipt.
+    pub(crate) keeps: Option<u64>,
+    /// The allowance that the node applies. It is below the recorded one while that is being lowered.
+    pub(crate) allowance: u64,
+}
+
+impl Message for Report {
+    const NAME: &'static str = "usage/report";
+    type Reply = ();
+}
+
+impl ReportId {
+    /// The receipt, if this is its seat's latest report.
+    pub(crate) fn receipt(self, documents: &Documents<'_>) -> Option<Receipt> {
+        let receipt: Receipt = documents.get(&keys::receipt(self.seat)).ok()??.value;
+        (receipt.report == self.number).then_some(receipt)
+    }
+}
+
+impl Report {
+    /// Whether the report is the next one to be recorded.
+    pub(crate) fn is_next(&self, documents: &Documents<'_>) -> bool {
+        match self.previous {
+            Some(previous) => previous.receipt(documents).is_some(),
+            None => !documents.exists(&keys::receipt::<Receipt>(self.id.seat)),
+        }
+    }
+
+    pub(crate) fn seat(&self) -> Seat {
+        Seat { node: self.node, is_voter: self.is_voter, day: self.day, lost: None }
+    }
+}
+
+/// The sum of amounts by day.
+pub(crate) fn total(counts: &[(u32, u64)]) -> u64 {
+    counts.iter().fold(0, |sum, (_, amount)| sum.saturating_add(*amount))
+}
