@@ -199,6 +199,25 @@ def outage(directory: str, options: argparse.Namespace) -> Figures:
         return {"failedBelowHalfPercent": failed, **by_plan(outcomes), **market.bill()}
 
 
+def lowered(directory: str, options: argparse.Namespace) -> Figures:
+    with members(directory) as cluster:
+        market = Market(cluster[0], options)
+        plan = Customers(
+            cluster[0], market.api, round(20_000 * options.scale), quota=month(10**6)
+        )
+        market.plans, market.weights = (
+            {"large": plan},
+            {("large", key): 1 for key in plan.keys},
+        )
+        for node in cluster:
+            print(
+                f"  first requests on node {node.number}: {plan.call(node)}",
+                file=sys.stderr,
+            )
+        plan.set_quota(30)
+        return summary(market.send(cluster, 1200, 100)) | market.bill()
+
+
 ROWS = {
     "kill-one": functools.partial(kill, 1),
     "kill-all": functools.partial(kill, 3),
@@ -206,6 +225,7 @@ ROWS = {
     "25-nodes": functools.partial(steady, 25, 60),
     "distant": distant,
     "outage": outage,
+    "lowered": lowered,
 }
 
 

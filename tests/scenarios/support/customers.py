@@ -8,6 +8,7 @@ import threading
 from conftest import replace
 from plans import ask, make_key, make_plan
 
+KEYS_PER_IMPORT = 1000
 PREFER_SERVING = {"availability": "prefer-serving"}
 THROTTLE = {"rateLimit": 10, "burstLimit": 20}
 WAITS = ("turnpike_quota_waits_total", "turnpike_rate_waits_total")
@@ -44,7 +45,9 @@ class Customers:
         self.plan = make_plan(self.client, api, **settings)
         self.keys = [f"{self.plan}{number:030}" for number in range(count)]
         rows = [f"caller,{key},{self.plan}" for key in self.keys]
-        self.client.import_api_keys(body="\n".join(["Name,Key,UsagePlanIds", *rows]), format="csv")
+        for first in range(0, count, KEYS_PER_IMPORT):
+            lines = ["Name,Key,UsagePlanIds", *rows[first : first + KEYS_PER_IMPORT]]
+            self.client.import_api_keys(body="\n".join(lines), format="csv")
         self.ids = {
             it["value"]: it["id"] for page in self.pages("get_usage_plan_keys") for it in page
         }
