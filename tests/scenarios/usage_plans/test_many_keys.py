@@ -1,114 +1,71 @@
-"""In a plan with many active keys, idle keys keep reserves. Quotas and usage stay exact."""
+"""Keys that are far from their limits need no other node. Near a limit, quotas stay exact."""
 
-import collections
-import concurrent.futures
-import datetime
+import json
+import os
+import pathlib
+import subprocess
+import sys
 
 import pytest
 
-from conftest import eventually, nodes, replace
-from plans import ask, day, keyed_api, make_plan
+from conftest import BINARY
+from customers import PREFER_SERVING, THROTTLE, Customers, commits, month, waits
+from plans import day, keyed_api
 
-QUOTA = 3000
-pytestmark = pytest.mark.alone
-
-
-class Seller:
-    def __init__(self, cluster, keys):
-        self.client, (self.api, _) = cluster[0].client(), keyed_api(cluster[0])
-        self.plan = make_plan(self.client, self.api, quota=day(QUOTA))
-        self.keys = [f"{self.plan}{number:030}" for number in range(keys)]
-        rows = [f"caller,{key},{self.plan}" for key in self.keys]
-        self.client.import_api_keys(body="\n".join(["Name,Key,UsagePlanIds", *rows]), format="csv")
-
-    def call(self, node, keys):
-        url = node.url(self.api, "prod", "/pets")
-        with concurrent.futures.ThreadPoolExecutor(64) as pool:
-            return collections.Counter(pool.map(lambda key: ask(url, key).status, keys))
-
-    def set_quota(self, limit):
-        patch = replace("/quota/limit", str(limit))
-        self.client.update_usage_plan(usagePlanId=self.plan, patchOperations=patch)
-
-    def usage(self):
-        """Counts the keys by their number of requests."""
-        today = datetime.datetime.now(datetime.UTC).date().isoformat()
-        pages = self.client.get_paginator("get_usage").paginate(
-            usagePlanId=self.plan, startDate=today, endDate=today, limit=500
-        )
-        return collections.Counter(it[0][0] for page in pages for it in page["items"].values())
+BENCHMARK = pathlib.Path(__file__).parents[3] / "bench/billing/run"
+PLANS = {
+    "small quota": {"quota": day(100)},
+    "quota and rate": {"quota": month(10_000), "throttle": THROTTLE},
+    "rate": {"throttle": THROTTLE},
+    "prefer-serving": {"quota": month(10_000), "tags": PREFER_SERVING},
+}
 
 
-@pytest.fixture
-def cluster(tmp_path):
-    with nodes(tmp_path, 3) as started:
-        yield started
+@pytest.fixture(scope="module")
+def api(three):
+    return keyed_api(three[0])[0]
 
 
-def test_reserves_are_not_billed_even_if_the_whole_cluster_stops(cluster):
-    # More keys than one commit holds.
-    seller = Seller(cluster, 600)
-    for node in cluster[1:]:
-        assert seller.call(node, seller.keys) == {200: 600}
-    assert seller.usage() == {2: 600}
-    for node in cluster:
-        node.stop()
-    saved = cluster[2].data / "quota-tokens"
-    lines = saved.read_bytes()
-    for node in [node.start() for node in cluster[:2]]:
-        node.wait_ready()
-    (key,) = seller.client.get_usage_plan_keys(usagePlanId=seller.plan, limit=1)["items"]
-    patch = replace("/remaining", "0")
-    seller.client.update_usage(usagePlanId=seller.plan, keyId=key["id"], patchOperations=patch)
-    cluster[2].start().wait_ready()
-    assert seller.usage() == {2: 600}
-    assert seller.call(cluster[2], [key["value"]]) == {429: 1}
-    # A file that is read again, and that ends in the middle of a line, changes nothing.
-    cluster[2].stop()
-    saved.write_bytes(lines[:-9])
-    cluster[2].start().wait_ready()
-    eventually(lambda: not saved.exists())
-    assert seller.usage() == {2: 600}
+@pytest.mark.parametrize("plan", PLANS)
+def test_first_requests_wait_for_no_node_and_share_their_commits(three, api, plan):
+    customers = Customers(three[0], api, 60, **PLANS[plan]).wait_for_allowances(three)
+    waited, committed = waits(three), commits(three)
+    statuses = {customers.ask(node, key).status for key in customers.keys for node in three}
+    assert statuses == {200} and waits(three) == waited
+    assert commits(three) - committed < 60
+    assert customers.billed() == customers.served
 
 
-def test_saved_tokens_do_not_delay_a_node_that_starts_without_a_majority(cluster):
-    seller, last = Seller(cluster, 600), cluster[2]
-    assert seller.call(last, seller.keys) == {200: 600}
-    for node in cluster:
-        node.stop()
-    last.start().wait_ready()
-    saved = last.data / "quota-tokens"
-    assert saved.exists()
-    assert "waiting for the return" not in last.data.with_suffix(".log").read_text()
-    cluster[0].start().wait_ready()
-    eventually(lambda: not saved.exists())
-    assert seller.usage() == {1: 600}
+def test_many_keys_get_the_rest_of_their_quotas_from_other_nodes(three, api):
+    customers = Customers(three[0], api, 30, quota=day(3000))
+    assert customers.call(three[1]) == {200: 30}
+    for key in customers.keys:
+        customers.set_remaining(key, 8)
+    assert customers.call(three[2]) == {200: 30}
+    assert customers.call(three[0], customers.keys * 7) == {200: 210}
+    assert customers.call(three[1]) == {429: 30}
+    assert customers.billed() == customers.served
 
 
-def test_many_keys_get_their_last_tokens_from_other_nodes_reserves(cluster):
-    seller = Seller(cluster, 300)
-    assert seller.call(cluster[1], seller.keys) == {200: 300}
-    listed = seller.client.get_usage_plan_keys(usagePlanId=seller.plan, limit=60)["items"]
-    for key in listed:
-        patch = replace("/remaining", "8")
-        seller.client.update_usage(usagePlanId=seller.plan, keyId=key["id"], patchOperations=patch)
-    keys = [key["value"] for key in listed]
-    assert seller.call(cluster[2], keys) == {200: 60}
-    assert seller.call(cluster[0], keys * 7) == {200: 420}
-    assert seller.call(cluster[1], keys) == {429: 60}
+@pytest.mark.parametrize("quota", [4, 200])
+def test_a_lowered_quota_rejects_only_the_keys_that_reach_it(three, api, quota):
+    customers = Customers(three[0], api, 100, quota=day(1_000_000))
+    for node in three:
+        assert customers.call(node) == {200: 100}
+    customers.set_quota(quota)
+    assert customers.call(three[0]) == {200: 100}
+    assert [customers.use_up(*it) for it in zip(three, customers.keys, strict=False)] == [quota] * 3
+    assert customers.billed() == customers.served
 
 
-def test_a_lower_quota_rejects_no_key_for_its_reserves(cluster):
-    seller = Seller(cluster, 300)
-    for node in cluster:
-        assert seller.call(node, seller.keys) == {200: 300}
-    seller.set_quota(4)
-    assert seller.call(cluster[0], seller.keys) == {200: 300}
-    assert seller.call(cluster[1], seller.keys[:20]) == {429: 20}
-
-
-def test_a_crash_loses_at_most_one_percent_of_each_quota(cluster):
-    seller = Seller(cluster, 200)
-    assert seller.call(cluster[1], seller.keys) == {200: 200}
-    cluster[1].kill()
-    assert 1 < max(seller.usage()) <= QUOTA // 100
+def test_the_benchmark_finds_a_true_bill_after_all_nodes_are_killed():
+    done = subprocess.run(
+        ["timeout", "400", BENCHMARK, BINARY, "--rows", "kill-all", "--scale", "0.1"],
+        env=os.environ | {"TURNPIKE_PYTHON": sys.executable},
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    assert done.returncode == 0, done.stderr
+    found = json.loads(done.stdout)
+    assert (found["served"], found["billed"], found["keysOverbilled"]) == (300, 300, 0)

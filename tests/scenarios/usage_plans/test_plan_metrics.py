@@ -81,7 +81,7 @@ def test_requests_of_a_plan_are_counted_and_what_a_quota_has_come_to_is_told_onc
         told_nowhere(three, value, hasty, chosen, other)
 
 
-def test_what_a_crash_strands_is_counted(tmp_path):
+def test_a_killed_process_strands_nothing(tmp_path):
     with nodes(tmp_path, 3, traced) as three:
         client = three[0].client()
         api, _ = keyed_api(three[0])
@@ -92,12 +92,8 @@ def test_what_a_crash_strands_is_counted(tmp_path):
         three[2].kill()
         three[2].start().wait_ready()
         assert ask(url, value).status == 200
-        stranded = counted(three, "turnpike_quota_stranded_total", plan=plan)
-        # A first lease, and no more than a hundredth of the quota. What is not counted was let
-        # through.
-        assert 0 < stranded <= 1000
-        lost = used(client, plan, key)[0][0] - 6
-        assert 0 < lost <= stranded
+        assert counted(three, "turnpike_quota_stranded_total", plan=plan) == 0
+        assert used(client, plan, key) == [[6, 99_994]]
         told_nowhere(three, value)
 
 

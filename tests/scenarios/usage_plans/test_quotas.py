@@ -221,12 +221,11 @@ def test_no_quota_is_exceeded_whoever_is_killed(tmp_path, count):
                     kills += 1
                     victim.start()
                     victim.wait_ready()
-        # An answer that got lost may have been let through; a crash strands a lease at most, a
-        # hundredth of the quota.
+        # A request whose response was lost may have been admitted.
         broken = load.counts[0, "broken"]
         assert kills >= 2, load.counts
         assert load.allowed <= quota, load.counts
-        assert load.allowed >= quota - kills * quota // 100 - broken, load.counts
+        assert load.allowed >= quota - broken, load.counts
         assert load.counts[429, "Limit Exceeded"] > 0
         told = eventually(lambda: used(client, plan, key), what="usage")
         assert told[0][1] == 0 and load.allowed <= told[0][0] <= quota
