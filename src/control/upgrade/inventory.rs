@@ -42,7 +42,7 @@ impl Inventory {
             ["throttling"]
             | ["acls", "stages", _]
             | ["balancers", "loadbalancers" | "groups", _]
-            | ["balancertags" | "portals", _]
+            | ["balancertags" | "portals" | "usageplans", _]
             | ["sales", "portals", _]
             | ["acls", "resources", "webacl" | "rulegroup" | "regexpatternset", _]
             | ["restapis" | "apis" | "domainnames" | "functions", _]

@@ -16,6 +16,7 @@ mod inventory;
 mod members;
 mod nodes;
 mod permissions;
+mod plans;
 mod portals;
 mod release;
 mod roles;
@@ -65,6 +66,7 @@ pub async fn check(
     }
     if release <= Release::V0_4 {
         guards::check(inventory, release, &mut findings)?;
+        plans::check(inventory, &mut findings)?;
         portals::check(inventory, release, nodes, &mut findings)?;
         stages::check(inventory, origins, release, &mut findings)?;
         actions::check(inventory, release, nodes, &mut findings)?;

@@ -14,9 +14,9 @@ const DOWN_MEMBERS: Rule<'_> = Rule {
 const LEARNERS_WITHOUT_VOTERS: Rule<'_> = Rule {
     check: "learners-without-voters",
     severity: Severity::Notice,
-    message: "Learners no longer count for the majority. If most voters fail, the other nodes reject \
-              requests of plans with a rate limit after a few seconds.",
-    remedy: "Run three or five voters, or give the plans the tag availability=prefer-serving.",
+    message: "Learners no longer count for the majority. If most voters fail, the other nodes allow \
+              only their share of each rate limit.",
+    remedy: "Run three or five voters.",
 };
 const SECOND_CLUSTER: Rule<'_> = Rule {
     check: "second-cluster",

@@ -107,6 +107,7 @@ ELSEWHERE = {
     "behavior-carried": "release/test_upgrade.py",
     "learners-without-voters": "cluster/test_shrinking.py",
     "members-down": "cluster/test_shrinking.py",
+    "plan-rates": "usage_plans/test_rates.py",
     "second-cluster": "cluster/test_shrinking.py",
 }
 #: The requests that 0.3.0 serves, by API, with their status after an upgrade without remedies.

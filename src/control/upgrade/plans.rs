@@ -1,0 +1,25 @@
+//! Finds the usage plans whose rate limits a cluster applies differently.
+
+use std::io;
+
+use crate::findings::{Findings, Rule, Subject};
+use crate::inventory::Inventory;
+use turnpike_catalog::keys;
+
+const RATES: Rule<'_> = Rule::notice(
+    "plan-rates",
+    "On several nodes, a key of these plans can exceed its rate by 5%, and its burst by 5% plus three \
+     requests per node. A silent voter keeps its share of the rate until it returns or is removed.",
+    "If a backend cannot take that, lower the limits. To let the other nodes use a silent voter's \
+     share, give the plan the tag availability=prefer-serving, which also relaxes its quota.",
+);
+
+pub(crate) fn check(inventory: &Inventory, findings: &mut Findings) -> io::Result<()> {
+    for plan in inventory.list(&keys::usage_plans())? {
+        let of_methods = plan.api_stages.iter().flat_map(|stage| stage.throttle.values());
+        if of_methods.chain(&plan.throttle).any(|throttle| throttle.rate_limit > Some(0.0)) {
+            findings.add(RATES, Subject::new("usage plan", &plan.id), []);
+        }
+    }
+    Ok(())
+}
