@@ -17,7 +17,7 @@ pub struct Bucket {
     /// The state for counting per node, in nanoseconds since `started`.
     full: RefillTime,
     /// The state for counting in the cluster.
-    shared: Option<(Arc<ThrottleCounter>, SharedThrottle)>,
+    shared: Option<(Arc<ThrottleCounter>, Arc<SharedThrottle>)>,
     /// The account's bucket, which a request must pass after this one.
     account: Option<Arc<Bucket>>,
     is_account: bool,
@@ -33,7 +33,7 @@ impl Bucket {
     /// Shares the bucket under a name, unless it allows no requests at all.
     pub(super) fn shared(self, counter: &Arc<ThrottleCounter>, name: &str) -> Self {
         let shared = (self.rate > 0.0 && self.burst > 0)
-            .then(|| (Arc::clone(counter), SharedThrottle::new(name, self.rate, self.burst)));
+            .then(|| (Arc::clone(counter), SharedThrottle::of_stage(name, self.rate, self.burst)));
         Self { shared, ..self }
     }
 

@@ -1,7 +1,5 @@
 //! A key's quota and rate limit in the terms of the `RateLimit` header fields. Pure arithmetic.
 
-use std::time::Duration;
-
 use super::days::day::{Day, date};
 use super::limits::Rate;
 use turnpike_model::rest::Quota;
@@ -38,22 +36,21 @@ impl Allowance {
         })
     }
 
-    /// The state of a token bucket that had `level` tokens a time of `age` ago.
+    /// The state of a token bucket that has `level` tokens. A negative level is a debt.
     ///
     /// A bucket has no window. The reported window is the time that an empty bucket takes to fill,
     /// so that the limit divided by the window is the sustained rate.
-    pub(crate) fn of_rate(Rate { per_second, burst }: Rate, level: f64, age: Duration) -> Self {
+    pub(crate) fn of_rate(Rate { per_second, burst }: Rate, level: f64) -> Self {
         if per_second <= 0.0 || burst < 1 {
             return Self { limit: 0, window: 1, remaining: 0, wait: BLOCKED_WAIT };
         }
         let burst = burst as f64;
         let window = (burst / per_second).ceil().max(1.0);
-        let level = (level + age.as_secs_f64() * per_second).clamp(0.0, burst);
         Self {
             limit: (window * per_second).max(burst) as u64,
             window: window as u64,
             remaining: level as u64,
-            wait: ((1.0 - level.fract()) / per_second).ceil().max(1.0) as u64,
+            wait: ((level.max(0.0).floor() + 1.0 - level) / per_second).ceil().max(1.0) as u64,
         }
     }
 }
@@ -65,16 +62,17 @@ mod tests {
 
     #[test]
     fn a_bucket_is_reported_as_a_window() {
-        for (per_second, burst, level, age, expected) in [
-            (50.0, 100, 99.0, 0, (100, 2, 99, 1)),
-            (50.0, 120, 0.0, 1, (150, 3, 50, 1)),
-            (1000.0, 10, 0.0, 60, (1000, 1, 10, 1)),
-            (0.125, 2, 0.25, 2, (2, 16, 0, 4)),
-            (0.0, 5, 5.0, 0, (0, 1, 0, BLOCKED_WAIT)),
-            (5.0, 0, 0.0, 9, (0, 1, 0, BLOCKED_WAIT)),
+        for (per_second, burst, level, expected) in [
+            (50.0, 100, 99.0, (100, 2, 99, 1)),
+            (50.0, 120, 50.0, (150, 3, 50, 1)),
+            (1000.0, 10, 10.0, (1000, 1, 10, 1)),
+            (0.125, 2, 0.5, (2, 16, 0, 4)),
+            (1.0, 5, -2.5, (5, 5, 0, 4)),
+            (0.0, 5, 5.0, (0, 1, 0, BLOCKED_WAIT)),
+            (5.0, 0, 0.0, (0, 1, 0, BLOCKED_WAIT)),
         ] {
             let rate = Rate { per_second, burst };
-            let it = Allowance::of_rate(rate, level, Duration::from_secs(age));
+            let it = Allowance::of_rate(rate, level);
             assert_eq!((it.limit, it.window, it.remaining, it.wait), expected, "{rate:?}");
         }
     }

@@ -12,7 +12,7 @@ pub(crate) struct Limits {
 }
 
 /// The refill rate and the size of a token bucket.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Rate {
     /// Requests per second.
     pub(crate) per_second: f64,

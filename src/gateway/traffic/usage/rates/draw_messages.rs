@@ -1,14 +1,11 @@
 //! The messages with which a node draws tokens from the owner of a shared bucket.
 
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use tokio::time::Instant;
 use turnpike_cluster::Message;
 
-use super::local_tokens::LocalTokens;
-use super::shared_bucket::{Draw, LastLevel, SharedBucket, TOKEN_LIFETIME};
+use super::shared_bucket::{Draw, LastLevel, SharedBucket};
 use crate::usage::limits::Rate;
 
 /// Asks a bucket's owner for tokens.
@@ -16,13 +13,13 @@ use crate::usage::limits::Rate;
 pub(crate) struct DrawTokens {
     pub(crate) bucket: String,
     /// Tokens that the asking node has not spent.
-    held: u64,
+    pub(crate) held: u64,
     pub(crate) wanted: u64,
     pub(crate) rate: Rate,
-    /// Whether requests are served where no majority can be reached.
+    /// Whether the limit may be exceeded in a partition.
     pub(crate) prefers_serving: bool,
     /// The owner's process that tokens were drawn from last, and the level that was left.
-    last_level: Option<(u64, LastLevel)>,
+    pub(crate) last_level: Option<(u64, LastLevel)>,
 }
 
 /// Asks for the tokens of a throttle. Nodes of 0.2.0 do not know this message.
@@ -31,20 +28,27 @@ pub(crate) struct DrawThrottle {
     pub(crate) tokens: DrawTokens,
     /// Requests that wait for this draw, and spend their tokens immediately.
     pub(crate) waiting: u64,
-    /// Requests that have passed on the node's reserve.
+    /// Requests that have passed on the node's reserve or on credit.
     pub(crate) unreported: u64,
 }
 
+/// Asks for the tokens of a key's rate limit. Nodes before 0.5.0 know only [`DrawTokens`].
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct DrawRate(pub(crate) DrawThrottle);
+
 /// The tokens that an owner gives.
-#[derive(Default, Serialize, Deserialize)]
+#[derive(Clone, Copy, Default, Serialize, Deserialize)]
 pub(crate) struct Drawn {
-    tokens: u64,
+    pub(crate) tokens: u64,
     /// Delay before asking again.
-    retry_after: Duration,
+    pub(crate) retry_after: Duration,
     /// The owner's process.
-    process: u64,
+    pub(crate) process: u64,
     /// The level that is left.
-    level: f64,
+    pub(crate) level: f64,
+    /// Reported requests that an owner of an earlier release had no tokens for.
+    #[serde(skip)]
+    pub(crate) unpaid: u64,
 }
 
 /// Why a draw got no response.
@@ -57,6 +61,11 @@ pub(crate) enum DrawFailure {
 
 impl Message for DrawTokens {
     const NAME: &'static str = "usage/draw";
+    type Reply = Drawn;
+}
+
+impl Message for DrawRate {
+    const NAME: &'static str = "usage/rate";
     type Reply = Drawn;
 }
 
@@ -90,27 +99,10 @@ impl DrawTokens {
         }
     }
 
-    /// The next request for these tokens.
-    pub(crate) fn next(local: &LocalTokens, now: u64) -> Self {
-        let lasted = now.saturating_sub(local.drawn.load(Ordering::Relaxed));
-        let last_level = local
-            .last_level
-            .lock()
-            .map(|(process, level, seen)| (process, LastLevel { level, age: seen.elapsed() }));
-        Self {
-            bucket: local.bucket.clone(),
-            held: local.tokens.load(Ordering::Acquire),
-            wanted: local.next_draw(Duration::from_nanos(lasted)),
-            rate: local.rate,
-            prefers_serving: local.prefers_serving.load(Ordering::Relaxed),
-            last_level,
-        }
-    }
-
     /// Serves the request on the owner.
     pub(crate) fn serve(&self, bucket: &mut SharedBucket, visit: Visit) -> Drawn {
         let (tokens, retry_after) = bucket.draw(&self.draw(visit), visit.share, visit.now);
-        Drawn { tokens, retry_after, process: visit.process, level: bucket.level() }
+        Drawn { tokens, retry_after, process: visit.process, level: bucket.level(), unpaid: 0 }
     }
 
     fn draw(&self, visit: Visit) -> Draw {
@@ -135,19 +127,16 @@ impl DrawThrottle {
         bucket.mark_spent(visit.node, self.waiting);
         drawn
     }
-}
 
-impl Drawn {
-    /// Stores the result of a draw that started at `before`.
-    pub(crate) fn add_to(&self, local: &LocalTokens, before: u64, now: u64) {
-        // Tokens count from the request, but must not have expired on a very slow way back.
-        let usable = now.saturating_sub(TOKEN_LIFETIME.as_nanos() as u64 / 2);
-        local.drawn.store(before.max(usable), Ordering::Release);
-        local.round_trip.store(now.saturating_sub(before), Ordering::Relaxed);
-        local.tokens.fetch_add(self.tokens, Ordering::AcqRel);
-        let delay = u64::try_from(self.retry_after.as_nanos()).unwrap_or(u64::MAX);
-        local.empty_until.store(now.saturating_add(delay), Ordering::Release);
-        *local.last_level.lock() = Some((self.process, self.level, Instant::now()));
+    /// The request for an owner that cannot deduct requests. It draws their tokens instead.
+    pub(crate) fn with_repayment(&self) -> DrawTokens {
+        DrawTokens { wanted: self.tokens.wanted + self.unreported, ..self.tokens.clone() }
+    }
+
+    /// Deducts the reported requests from the response to [`Self::with_repayment`].
+    pub(crate) fn repay(&self, drawn: Drawn) -> Drawn {
+        let paid = drawn.tokens.min(self.unreported);
+        Drawn { tokens: drawn.tokens - paid, unpaid: self.unreported - paid, ..drawn }
     }
 }
 

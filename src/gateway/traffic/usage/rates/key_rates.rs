@@ -1,13 +1,13 @@
 //! The rate limits of one API key on this node: its own rate, and its rates for single methods.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use parking_lot::Mutex;
+use smallvec::SmallVec;
 
-use super::local_tokens::{LocalTokens, Shortage};
+use super::local_tokens::{Shortage, Subject};
 use super::rate_limiter::RateLimiter;
-use super::shared_bucket::TOKEN_LIFETIME;
+use super::shared_throttle::SharedThrottle;
 use crate::usage::allowance::Allowance;
 use crate::usage::limits::{Limits, Rate};
 use turnpike_model::id::{ApiId, ApiKeyId, StageName};
@@ -26,12 +26,12 @@ pub struct Exceeded {
 
 /// A key's rates at all stages, sorted by the names of their buckets.
 #[derive(Default)]
-pub(crate) struct KeyRates(Mutex<Vec<Arc<LocalTokens>>>);
+pub(crate) struct KeyRates(Mutex<SmallVec<[Arc<SharedThrottle>; 1]>>);
 
 /// A key's rates at one stage.
 pub(crate) struct StageRates {
-    own: Option<Arc<LocalTokens>>,
-    methods: Box<[(String, Verb, Arc<LocalTokens>)]>,
+    own: Option<Arc<SharedThrottle>>,
+    methods: Box<[(String, Verb, Arc<SharedThrottle>)]>,
     limits: Arc<Limits>,
 }
 
@@ -56,17 +56,19 @@ impl KeyRates {
         StageRates { own, methods: methods.collect(), limits: Arc::clone(limits) }
     }
 
-    fn tokens(&self, bucket: String, rate: Rate, limits: &Limits) -> Arc<LocalTokens> {
+    fn tokens(&self, bucket: String, rate: Rate, limits: &Limits) -> Arc<SharedThrottle> {
+        let subject = Subject::Key { prefers_serving: limits.prefers_serving() };
         let mut all = self.0.lock();
-        let found = all.binary_search_by(|known| known.bucket.cmp(&bucket));
-        let new = || Arc::new(LocalTokens::new(bucket, rate));
+        let found = all.binary_search_by(|known| (*known.bucket).cmp(&bucket));
+        let new = || SharedThrottle::new(bucket, subject, rate);
         match found {
-            Ok(index) if all[index].rate == rate => {}
+            Ok(index) if all[index].local.lock().rate == rate => {
+                all[index].local.lock().subject = subject
+            }
             Ok(index) => all[index] = new(),
             Err(index) => all.insert(index, new()),
         }
         let (Ok(index) | Err(index)) = found;
-        all[index].prefers_serving.store(limits.prefers_serving(), Ordering::Relaxed);
         Arc::clone(&all[index])
     }
 }
@@ -75,18 +77,16 @@ impl StageRates {
     /// The method's rate if the plan has one for it, else the key's own.
     /// Source: docs/internals/aws/requests.md#throttling.
     #[inline]
-    fn of(&self, resource: &str, verb: Verb) -> Option<&Arc<LocalTokens>> {
+    fn of(&self, resource: &str, verb: Verb) -> Option<&Arc<SharedThrottle>> {
         let of_method = self.methods.iter().find(|(path, of, _)| *of == verb && path == resource);
         of_method.map(|(_, _, tokens)| tokens).or(self.own.as_ref())
     }
 
     /// The state of the rate limit for a method, estimated from this node's latest draw.
     pub(crate) fn allowance(&self, resource: &str, verb: Verb) -> Option<Allowance> {
-        let local = self.of(resource, verb)?;
-        let last = local.last_level.lock().map(|(_, level, seen)| (level, seen.elapsed()));
-        let (level, age) = last.unwrap_or_default();
-        let held = if age < TOKEN_LIFETIME { local.tokens.load(Ordering::Acquire) } else { 0 };
-        Some(Allowance::of_rate(local.rate, level + held as f64, age))
+        let throttle = self.of(resource, verb)?;
+        let local = throttle.local.lock();
+        Some(Allowance::of_rate(local.rate, local.estimate(throttle.now())))
     }
 
     /// Takes a token of the rate limit that applies to a method.
@@ -97,11 +97,13 @@ impl StageRates {
         verb: Verb,
     ) -> Result<(), Exceeded> {
         let Some(tokens) = self.of(resource, verb) else { return Ok(()) };
-        let Err(shortage) = limiter.take(tokens).await else { return Ok(()) };
+        let on_wait = || self.limits.metrics.waited_for_rate();
+        let Err(shortage) = tokens.take(limiter, on_wait).await else { return Ok(()) };
         match shortage {
             Shortage::Limit => self.limits.metrics.throttled(),
             Shortage::Cluster => self.limits.metrics.unavailable(),
         }
-        Err(Exceeded { rate: tokens.rate.per_second, burst: tokens.rate.burst, shortage })
+        let Rate { per_second, burst } = tokens.local.lock().rate;
+        Err(Exceeded { rate: per_second, burst, shortage })
     }
 }

@@ -1,22 +1,29 @@
-//! The tokens of one rate that this node has drawn from the key's shared bucket.
+//! One node's tokens of a rate limit, and its decision about each request. Pure arithmetic; times are
+//! in nanoseconds since any start. The [parent module](super) has the rules.
 
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
-use parking_lot::Mutex;
-use tokio::sync::Notify;
-use tokio::time::Instant;
-
+use super::draw_messages::{DrawFailure, DrawThrottle, DrawTokens, Drawn};
 use super::refill_time::RefillTime;
-use super::shared_bucket::TOKEN_LIFETIME;
+use super::shared_bucket::{LastLevel, TOKEN_LIFETIME};
 use crate::usage::limits::Rate;
 
+/// The part of a limit that the reserves of all nodes have together.
+const RESERVE: f64 = 0.05;
+/// Number of a key's requests that a node admits before the owner has deducted them.
+const CREDIT: u64 = 2;
+/// The part of the burst below which a bucket is low.
+const LOW_LEVEL: f64 = 0.25;
 /// Time that drawn tokens should last, in seconds.
 const DRAW_AHEAD: f64 = 0.2;
+/// Time after which a key's requests stop waiting for a draw, and use the node's share on credit.
+const OVERDUE: Duration = Duration::from_millis(100);
 /// Time after which a bucket's owner is late with its answer.
 pub(crate) const OWNER_TIMEOUT: Duration = Duration::from_millis(300);
 /// Delay before another attempt to reach a bucket's owner, which may be another node by then.
 pub(crate) const RETRY_DELAY: Duration = Duration::from_millis(50);
+/// Interval between attempts to reach the owner while no request waits for it.
+const FALLBACK_PERIOD: Duration = Duration::from_millis(500);
 /// Maximum time that a request waits while the bucket's owner can't be reached. Twice as long as it
 /// takes to find the owner dead: another node has its buckets then.
 pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
@@ -30,141 +37,340 @@ pub enum Shortage {
     Cluster,
 }
 
-/// One key's tokens on this node, for one of its rates. Times are in nanoseconds since the rate
-/// limiter's start.
+/// What a rate limit applies to.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(crate) enum Subject {
+    /// A stage, a route or the account.
+    #[default]
+    Stage,
+    /// An API key in a usage plan.
+    Key { prefers_serving: bool },
+}
+
+impl Subject {
+    /// Whether the limit may be exceeded in a partition, so that the majority can use all of it.
+    pub(crate) fn prefers_serving(self) -> bool {
+        self != Self::Key { prefers_serving: false }
+    }
+}
+
+/// The decision about a request.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Verdict {
+    Pass,
+    Reject,
+    Wait,
+}
+
+/// The circumstances of a decision.
+#[derive(Clone, Copy)]
+pub(crate) struct Moment {
+    pub(crate) now: u64,
+    /// Number of members that have a share of the limit.
+    pub(crate) nodes: u64,
+    /// Number of other requests that wait for a draw.
+    pub(crate) waiting: u64,
+}
+
+/// The state of one rate limit on this node.
+#[derive(Default)]
 pub(crate) struct LocalTokens {
-    /// The name of the shared bucket, the same on all nodes.
-    pub(crate) bucket: String,
+    pub(crate) subject: Subject,
     pub(crate) rate: Rate,
-    pub(crate) prefers_serving: AtomicBool,
-    pub(crate) tokens: AtomicU64,
-    /// When the tokens were drawn.
-    pub(crate) drawn: AtomicU64,
-    /// How long the last draw took.
-    pub(crate) round_trip: AtomicU64,
-    /// When there may be more tokens: it is of no use to ask before.
-    pub(crate) empty_until: AtomicU64,
-    /// How many tokens were asked for last.
-    wanted: AtomicU64,
-    /// The owner's process that tokens were drawn from last, the level that was left, and when.
-    pub(crate) last_level: Mutex<Option<(u64, f64, Instant)>>,
-    /// The member that tokens were drawn from last.
-    pub(crate) last_owner: AtomicU64,
-    /// Whether the last draw failed.
-    pub(crate) is_cut_off: AtomicBool,
+    /// The time until which the shared bucket counts as low.
+    low_until: u64,
+    reserve: RefillTime,
+    /// Requests that have passed on the reserve since the last draw, and the time of the latest.
+    reserve_use: (u64, u64),
+    /// What the node knows from its draws. Most keys never draw, and need no memory for this.
+    draws: Option<Box<Draws>>,
+    /// The latest known level of the shared bucket, and its time.
+    level: (f64, u64),
+    /// The owner's process that reported the level, or 0 if this node has counted alone.
+    process: Option<u64>,
+}
+
+#[derive(Default)]
+struct Draws {
+    tokens: u64,
+    expires: u64,
+    /// Number of tokens below which the next draw starts in the background.
+    renew_below: u64,
+    /// When there may be more tokens. An earlier draw would be in vain.
+    empty_until: u64,
+    /// Requests that have passed on credit, and that the owner has not deducted yet.
+    debt: u64,
+    /// Requests beyond the reserve that have passed since the latest draw began.
+    passed: u64,
+    /// The moving average of such requests, per second.
+    demand: f64,
+    began: u64,
+    /// While a draw is in progress: the debt that it reports, and when it is overdue.
+    pending: Option<(u64, u64)>,
+    /// The duration of the latest successful draw, in seconds.
+    round_trip: f64,
+    outage: Option<Outage>,
+    share: RefillTime,
     /// The end of the time after a late draw in which the requests that it has delayed may exceed
     /// the burst.
-    delayed_until: AtomicU64,
+    delayed_until: u64,
     /// The part of the rate that this node's side of the cluster cannot use.
     withheld: RefillTime,
-    is_drawing: AtomicBool,
-    /// Notifies waiting requests that an attempt to draw has ended.
-    pub(crate) drawing_ended: Notify,
-    pub(crate) waiting: AtomicUsize,
+}
+
+/// The failed draws since the owner last responded.
+#[derive(Clone, Copy)]
+struct Outage {
+    began: u64,
+    last_failure: u64,
+    cause: DrawFailure,
 }
 
 impl LocalTokens {
-    pub(crate) fn new(bucket: String, rate: Rate) -> Self {
-        Self {
-            bucket,
+    pub(crate) fn new(subject: Subject, rate: Rate) -> Self {
+        Self { subject, rate, level: (rate.burst as f64, 0), ..Self::default() }
+    }
+
+    /// Decides about a request. Also returns whether a draw should begin.
+    pub(crate) fn decide(&mut self, at: Moment) -> (Verdict, bool) {
+        if self.rate.per_second <= 0.0 || self.rate.burst < 1 {
+            return (Verdict::Reject, false);
+        }
+        if at.nodes == 1 {
+            return (self.decide_alone(at.now), false);
+        }
+        let is_low = at.now < self.low_until;
+        if !is_low && self.take_reserve(at) {
+            return (Verdict::Pass, false);
+        }
+        let (rate, has_credit) = (self.rate, !is_low && self.allows_credit());
+        let has_share = has_credit || self.subject == Subject::Stage;
+        let draws = self.draws.get_or_insert_default();
+        draws.expire(at.now);
+        let (verdict, should_draw) = if draws.tokens > 0 {
+            draws.tokens -= 1;
+            (Verdict::Pass, !is_low && draws.tokens < draws.renew_below)
+        } else if let Some(outage) = draws.outage {
+            outage.decide(has_share && draws.take_share(rate, at), rate, at)
+        } else if at.now < draws.empty_until {
+            (Verdict::Reject, false)
+        } else if has_credit && draws.take_credit(rate, at) {
+            (Verdict::Pass, true)
+        } else {
+            (Verdict::Wait, true)
+        };
+        draws.passed += u64::from(verdict == Verdict::Pass);
+        (verdict, should_draw && draws.pending.is_none())
+    }
+
+    /// Counts exactly. If a node joins, the first draw passes the level on to the bucket's owner.
+    fn decide_alone(&mut self, now: u64) -> Verdict {
+        let level = self.estimate(now);
+        // Rounding errors must not reject a request that arrives together with its token.
+        if level < 1.0 - 1e-9 {
+            return Verdict::Reject;
+        }
+        (self.level, self.process) = ((level - 1.0, now), Some(0));
+        (self.reserve_use, self.draws) = ((0, 0), None);
+        Verdict::Pass
+    }
+
+    /// Whether requests may pass on credit. A very small limit would take too long to repay it.
+    fn allows_credit(&self) -> bool {
+        let Rate { per_second, burst } = self.rate;
+        self.subject != Subject::Stage && per_second >= 1.0 && burst.unsigned_abs() > CREDIT
+    }
+
+    fn take_reserve(&mut self, Moment { now, nodes, .. }: Moment) -> bool {
+        let Rate { per_second, burst } = self.rate;
+        let part = RESERVE / nodes as f64;
+        let has_token = self.allows_credit()
+            || self.subject == Subject::Stage && per_second.min(burst as f64) >= nodes as f64;
+        let size = ((burst as f64 * part) as i64).max(has_token.into());
+        let is_taken = self.reserve.take(per_second * part, size, now);
+        if is_taken {
+            self.reserve_use = ((self.recent_reserve_use(now) + 1).min(size.unsigned_abs()), now);
+        }
+        is_taken
+    }
+
+    /// The use of the reserve, unless a whole burst has come in since. Deducting older requests
+    /// would reject callers within the limit.
+    fn recent_reserve_use(&self, now: u64) -> u64 {
+        let (count, latest) = self.reserve_use;
+        if seconds(latest, now) * self.rate.per_second < self.rate.burst as f64 { count } else { 0 }
+    }
+
+    /// The number of requests that the limit allows now, if other nodes have had none lately.
+    pub(crate) fn estimate(&self, now: u64) -> f64 {
+        let (held, debt) = self.draws.as_ref().map_or((0, 0), |it| (it.held(now), it.debt));
+        let level = self.level.0 + seconds(self.level.1, now) * self.rate.per_second + held as f64;
+        level.min(self.rate.burst as f64) - (debt + self.recent_reserve_use(now)) as f64
+    }
+
+    /// Whether an owner has served a draw within the lifetime of tokens.
+    pub(crate) fn is_busy(&self, now: u64) -> bool {
+        self.process.is_some() && now < after(self.level.1, TOKEN_LIFETIME)
+    }
+
+    /// Begins a draw and returns its message. `delay` is the usual delay of a slow link.
+    pub(crate) fn begin_draw(&mut self, bucket: &str, at: Moment, delay: Duration) -> DrawThrottle {
+        let (rate, (level, seen)) = (self.rate, self.level);
+        let reserve_use = self.recent_reserve_use(at.now);
+        self.reserve_use.0 = 0;
+        let draws = self.draws.get_or_insert_default();
+        let ahead = draws.plan_ahead(rate, (at.now >= self.low_until).then_some(level), at);
+        draws.pending = Some((draws.debt, after(at.now, OVERDUE + delay)));
+        // A slow owner still serves a draw that has timed out, so its tokens would be lost.
+        let (waiting, ahead) = if draws.outage.is_some() { (0, 0) } else { (at.waiting, ahead) };
+        let age = Duration::from_nanos(at.now.saturating_sub(seen));
+        let tokens = DrawTokens {
+            bucket: bucket.to_owned(),
+            held: draws.tokens,
+            wanted: (waiting + ahead).saturating_sub(draws.tokens),
             rate,
-            prefers_serving: AtomicBool::new(false),
-            tokens: AtomicU64::new(0),
-            drawn: AtomicU64::new(0),
-            round_trip: AtomicU64::new(0),
-            empty_until: AtomicU64::new(0),
-            wanted: AtomicU64::new(1),
-            last_level: Mutex::default(),
-            last_owner: AtomicU64::new(0),
-            is_cut_off: AtomicBool::new(false),
-            delayed_until: AtomicU64::new(0),
-            withheld: RefillTime::default(),
-            is_drawing: AtomicBool::new(false),
-            drawing_ended: Notify::new(),
-            waiting: AtomicUsize::new(0),
+            prefers_serving: self.subject.prefers_serving(),
+            last_level: self.process.map(|process| (process, LastLevel { level, age })),
+        };
+        DrawThrottle { tokens, waiting, unreported: reserve_use + draws.debt }
+    }
+
+    /// Stores the result of the pending draw.
+    pub(crate) fn end_draw(
+        &mut self,
+        result: Result<Drawn, DrawFailure>,
+        at: Moment,
+        delay: Duration,
+    ) {
+        let (Rate { per_second, burst }, now) = (self.rate, at.now);
+        let Some(draws) = &mut self.draws else { return };
+        let Some((reported, _)) = draws.pending.take() else { return };
+        let began = draws.outage.map_or(draws.began, |outage| outage.began);
+        if is_delay(
+            Duration::from_nanos(now.saturating_sub(began)).saturating_sub(delay),
+            self.rate,
+        ) {
+            draws.delayed_until = after(now, TOKEN_LIFETIME);
         }
+        draws.outage = result.err().map(|cause| Outage { began, last_failure: now, cause });
+        let Ok(drawn) = result else {
+            (draws.debt, draws.renew_below) = (0, 0);
+            return;
+        };
+        draws.debt = draws.debt.saturating_sub(reported) + drawn.unpaid;
+        // Tokens count from the request, but must not have expired on a very slow way back.
+        draws.expires = after(draws.began, TOKEN_LIFETIME).max(after(now, TOKEN_LIFETIME / 2));
+        draws.round_trip = seconds(draws.began, now);
+        draws.empty_until = after(now, drawn.retry_after);
+        draws.tokens += drawn.tokens;
+        (self.level, self.process) = ((drawn.level, now), Some(drawn.process));
+        // Other nodes may be using the bucket too, so only this node's share counts as its refill.
+        let missing = (burst as f64 * LOW_LEVEL).max(CREDIT as f64) - drawn.level;
+        self.low_until = now.saturating_add((missing * at.nodes as f64 / per_second * 1e9) as u64);
     }
 
-    /// Takes a token. Returns whether there was one.
-    pub(crate) fn take(&self, now: u64) -> bool {
-        // The owner has given tokens that are too old to others.
-        let age = now.saturating_sub(self.drawn.load(Ordering::Acquire));
-        if age >= TOKEN_LIFETIME.as_nanos() as u64 {
-            self.tokens.store(0, Ordering::Release);
-            return false;
-        }
-        let fewer = |tokens: u64| tokens.checked_sub(1);
-        self.tokens.fetch_update(Ordering::AcqRel, Ordering::Acquire, fewer).is_ok()
-    }
-
-    /// The member that has served the last draw, unless the bucket has been idle since.
-    pub(crate) fn recent_owner(&self) -> Option<u64> {
-        let (_, _, seen) = (*self.last_level.lock())?;
-        (seen.elapsed() < TOKEN_LIFETIME).then(|| self.last_owner.load(Ordering::Relaxed))
-    }
-
-    /// Records that requests have waited for the owner from `began` until `now`. The `allowance` is
-    /// the usual delay of a slow link.
-    pub(crate) fn record_wait(&self, began: u64, now: u64, allowance: Duration) {
-        let wait = Duration::from_nanos(now.saturating_sub(began)).saturating_sub(allowance);
-        let exceeds_burst = wait.as_secs_f64() * self.rate.per_second >= self.rate.burst as f64;
-        if wait >= OWNER_TIMEOUT || wait >= RETRY_DELAY && exceeds_burst {
-            self.delayed_until.store(now + TOKEN_LIFETIME.as_nanos() as u64, Ordering::Release);
-        }
-    }
-
-    /// Whether requests that have queued for a draw may have emptied the bucket.
-    pub(crate) fn is_delayed(&self, now: u64) -> bool {
-        now < self.delayed_until.load(Ordering::Acquire)
-    }
-
-    /// Why a request got no token while only a `share` of the rate was available. The cluster is at
-    /// fault if the rest of the rate would have let the request pass.
-    pub(crate) fn shortage(&self, share: f64, now: u64) -> Shortage {
-        let (Rate { per_second, burst }, rest) = (self.rate, 1.0 - share);
-        if self.withheld.take(per_second * rest, (burst as f64 * rest).ceil() as i64, now) {
+    /// Why a request got no token while this node's side of the cluster had a `share` of the rate. The
+    /// cluster is at fault if the rest of the rate would have let the request pass.
+    pub(crate) fn shortage(&self, share: f64, at: Moment) -> Shortage {
+        let Some(draws) = &self.draws else { return Shortage::Limit };
+        let rest = match draws.outage {
+            Some(_) if self.subject == Subject::Stage => 1.0 - 1.0 / at.nodes as f64,
+            None if at.now >= draws.delayed_until => 1.0 - share,
+            Some(_) | None => 1.0,
+        };
+        let Rate { per_second, burst } = self.rate;
+        if draws.withheld.take(per_second * rest, (burst as f64 * rest).ceil() as i64, at.now) {
             Shortage::Cluster
         } else {
             Shortage::Limit
         }
     }
+}
 
-    /// How many tokens to ask for, given the time since the last ones were requested: twice as many,
-    /// half as many, or the same number again, and at least one for each waiting request.
-    pub(crate) fn next_draw(&self, since: Duration) -> u64 {
-        let before = self.wanted.load(Ordering::Relaxed);
-        let round_trip = Duration::from_nanos(self.round_trip.load(Ordering::Relaxed));
-        let wanted = match since.saturating_sub(round_trip).as_secs_f64() {
-            short if short < DRAW_AHEAD / 2.0 => before.saturating_mul(2),
-            long if long > DRAW_AHEAD * 2.0 => before / 2,
-            _ => before,
+impl Draws {
+    /// The tokens that have not expired. The owner has given the room of older ones to other nodes.
+    fn held(&self, now: u64) -> u64 {
+        if now < self.expires { self.tokens } else { 0 }
+    }
+
+    fn expire(&mut self, now: u64) {
+        self.tokens = self.held(now);
+        // An old failure says nothing about the owner now.
+        self.outage.take_if(|outage| now >= after(outage.last_failure, REQUEST_TIMEOUT));
+    }
+
+    fn take_share(&self, Rate { per_second, burst }: Rate, at: Moment) -> bool {
+        let nodes = at.nodes as f64;
+        self.share.take(per_second / nodes, (burst as f64 / nodes).ceil() as i64, at.now)
+    }
+
+    fn take_credit(&mut self, rate: Rate, at: Moment) -> bool {
+        let is_overdue = self.pending.is_some_and(|(_, due)| at.now >= due);
+        let is_taken = self.debt < CREDIT || is_overdue && self.take_share(rate, at);
+        // Beyond the share's burst, requests have used the refill that a stalled bucket loses.
+        self.debt +=
+            u64::from(is_taken && self.debt < CREDIT.max(rate.burst.unsigned_abs() / at.nodes));
+        is_taken
+    }
+
+    /// Updates the demand, and returns the number of tokens to hold for later requests. `level` is
+    /// that of a bucket that is not low.
+    fn plan_ahead(&mut self, rate: Rate, level: Option<f64>, at: Moment) -> u64 {
+        let interval = seconds(self.began, at.now);
+        // The average is slow to follow a load that has just moved to this node.
+        let surge = (self.passed + at.waiting).saturating_sub(CREDIT) as f64 / interval.max(0.1);
+        let average = (self.demand + self.passed as f64) / (1.0 + interval);
+        self.demand = if level.is_some() { average.max(surge) } else { average };
+        (self.passed, self.began) = (0, at.now);
+        // The request that causes a draw predicts no other. Tokens for it would often expire.
+        let demand = (self.demand - 1.0).clamp(0.0, rate.per_second);
+        let share = rate.burst as f64 / at.nodes as f64;
+        // A stalled draw must not make the node hold more tokens than it can spend in their lifetime.
+        let in_flight = demand * (3.0 * self.round_trip).min(0.6);
+        let needed = demand * DRAW_AHEAD + in_flight;
+        // Tokens that are drawn ahead are missing on other nodes, so most stay with the owner.
+        let ahead = match level {
+            Some(level) => {
+                needed.max(demand.min(share * RESERVE)).min((share / 2.0).max(level / 4.0))
+            }
+            None => needed.min(share / 2.0),
         };
-        let burst = u64::try_from(self.rate.burst).unwrap_or(1).max(1);
-        // A draw also serves the requests that arrive during its round trip.
-        let ahead = DRAW_AHEAD + round_trip.as_secs_f64();
-        let most = ((self.rate.per_second * ahead) as u64).clamp(1, burst);
-        let wanted = wanted.max(self.waiting.load(Ordering::Relaxed) as u64).clamp(1, most);
-        self.wanted.store(wanted, Ordering::Relaxed);
-        wanted
+        self.renew_below = in_flight.round().min(ahead) as u64;
+        ahead as u64
     }
 }
 
-/// The right to draw tokens, which one request has at a time. Dropping it wakes those who wait.
-pub(crate) struct Drawing<'a>(&'a LocalTokens);
-
-impl<'a> Drawing<'a> {
-    /// None while another request draws.
-    pub(crate) fn begin(local: &'a LocalTokens) -> Option<Self> {
-        // Not `then_some`: dropping its unused value would end the other request's turn.
-        if local.is_drawing.swap(true, Ordering::AcqRel) { None } else { Some(Self(local)) }
+impl Outage {
+    /// Traffic is never spread evenly, so callers within the limit can exhaust a node's share. Early
+    /// in an outage, their requests wait for the owner or its successor.
+    fn decide(self, is_within_share: bool, rate: Rate, at: Moment) -> (Verdict, bool) {
+        let is_retry_due = at.now >= after(self.last_failure, FALLBACK_PERIOD);
+        // The owner will have at most one burst of tokens, so further requests would wait in vain.
+        let may_end_in_time = at.waiting < rate.burst.unsigned_abs()
+            && at.now < after(self.began, REQUEST_TIMEOUT)
+            && self.cause != DrawFailure::Unsupported;
+        if is_within_share {
+            (Verdict::Pass, is_retry_due)
+        } else if may_end_in_time || is_retry_due && at.waiting == 0 {
+            (Verdict::Wait, at.now >= after(self.last_failure, RETRY_DELAY))
+        } else {
+            (Verdict::Reject, false)
+        }
     }
 }
 
-impl Drop for Drawing<'_> {
-    fn drop(&mut self) {
-        self.0.is_drawing.store(false, Ordering::Release);
-        self.0.drawing_ended.notify_waiters();
-    }
+/// Whether callers within the limit can exceed the burst together while they wait this long.
+fn is_delay(wait: Duration, rate: Rate) -> bool {
+    let exceeds_burst = wait.as_secs_f64() * rate.per_second >= rate.burst as f64;
+    wait >= OWNER_TIMEOUT || wait >= RETRY_DELAY && exceeds_burst
+}
+
+fn after(time: u64, delay: Duration) -> u64 {
+    time.saturating_add(u64::try_from(delay.as_nanos()).unwrap_or(u64::MAX))
+}
+
+fn seconds(from: u64, to: u64) -> f64 {
+    to.saturating_sub(from) as f64 / 1e9
 }
 
 #[cfg(test)]
@@ -172,53 +378,27 @@ mod tests {
     use super::*;
 
     #[test]
-    fn more_tokens_are_drawn_while_they_do_not_last() {
-        let local = LocalTokens::new(String::new(), Rate { per_second: 100.0, burst: 50 });
-        let draws: Vec<u64> = [10, 10, 10, 10, 10, 200, 900, 900]
-            .map(|ms| local.next_draw(Duration::from_millis(ms)))
-            .into();
-        assert_eq!(draws, [2, 4, 8, 16, 20, 20, 10, 5]);
-        let slow = LocalTokens::new(String::new(), Rate { per_second: 0.1, burst: 1 });
-        assert_eq!(slow.next_draw(Duration::ZERO), 1);
-    }
-
-    #[test]
-    fn the_cluster_is_blamed_only_for_the_part_of_a_rate_that_it_withholds() {
-        // The available share, the rate and the burst; of 100 rejections, those blamed on the cluster.
-        for (share, per_second, burst, expected) in
-            [(1.0, 10.0, 10, 0), (0.0, 10.0, 10, 10), (0.5, 10.0, 10, 5), (0.0, 0.0, 0, 0)]
-        {
-            let local = LocalTokens::new(String::new(), Rate { per_second, burst });
-            let blamed = (0..100).filter(|_| local.shortage(share, 0) == Shortage::Cluster);
-            assert_eq!(blamed.count(), expected, "{share} of {per_second}");
-        }
-    }
-
-    #[test]
-    fn a_wait_is_a_delay_if_callers_within_the_limit_can_exceed_the_burst_meanwhile() {
-        // The burst at 100 requests per second, and the wait and the allowance in milliseconds.
-        for (burst, wait, allowance, expected) in [
-            (20, 250, 0, true),
-            (20, 150, 0, false),
-            (20, 250, 200, false),
-            (500, 300, 0, true),
-            (1, 20, 0, false),
+    fn the_cluster_is_blamed_only_for_what_it_withholds_or_delays() {
+        // The available share, the burst at 100 requests per second, a draw's duration and the usual
+        // delay in milliseconds; of 100 rejections, those blamed on the cluster.
+        for (share, burst, wait, delay, expected) in [
+            (1.0, 10, 0, 0, 0),
+            (0.0, 10, 0, 0, 10),
+            (0.5, 10, 0, 0, 5),
+            (0.0, 0, 0, 0, 0),
+            (1.0, 20, 250, 0, 20),
+            (1.0, 20, 150, 0, 0),
+            (1.0, 20, 250, 200, 0),
+            (1.0, 500, 300, 0, 100),
+            (1.0, 1, 20, 0, 0),
         ] {
-            let local = LocalTokens::new(String::new(), Rate { per_second: 100.0, burst });
-            let now = wait * 1_000_000;
-            local.record_wait(0, now, Duration::from_millis(allowance));
-            assert_eq!(local.is_delayed(now), expected, "{burst} {wait} {allowance}");
+            let mut local = LocalTokens::new(Subject::Stage, Rate { per_second: 100.0, burst });
+            let end = Moment { now: wait * 1_000_000, nodes: 3, waiting: 0 };
+            let delay = Duration::from_millis(delay);
+            local.begin_draw("", Moment { now: 0, ..end }, delay);
+            local.end_draw(Ok(Drawn::default()), end, delay);
+            let blamed = (0..100).filter(|_| local.shortage(share, end) == Shortage::Cluster);
+            assert_eq!(blamed.count(), expected, "{share} {burst} {wait} {delay:?}");
         }
-    }
-
-    #[test]
-    fn draws_from_a_distant_owner_grow_until_they_cover_a_round_trip() {
-        let local = LocalTokens::new(String::new(), Rate { per_second: 100.0, burst: 500 });
-        local.round_trip.store(300_000_000, Ordering::Relaxed);
-        let draws = [0, 30, 0, 0].map(|waiting| {
-            local.waiting.store(waiting, Ordering::Relaxed);
-            local.next_draw(Duration::from_millis(310))
-        });
-        assert_eq!(draws, [2, 30, 50, 50]);
     }
 }

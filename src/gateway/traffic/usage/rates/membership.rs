@@ -8,10 +8,8 @@ use tokio::time::Instant;
 use turnpike_cluster::MemberState;
 
 /// Silence for which a member keeps its share of a rate, because it may be serving on the other side
-/// of a partition. It stops earlier: [`MINORITY_USE`] after it has noticed the partition.
+/// of a partition.
 const UNREACHABLE_SHARE: Duration = Duration::from_millis(11_500);
-/// Time for which a node that can't reach a majority goes on using its share of a rate.
-const MINORITY_USE: Duration = Duration::from_secs(7);
 
 /// The cluster as one node sees it.
 #[derive(Clone, Debug)]
@@ -22,14 +20,14 @@ pub(crate) struct Membership {
     joined: BTreeMap<u64, Option<Instant>>,
     /// Number of members that have a share: the live ones, and those that may be serving elsewhere.
     size: usize,
-    /// Since when this node has been without a majority of the voters.
-    cut_off_since: Option<Instant>,
+    /// The members that have lost their share by a long silence, and may still be running.
+    absent: Vec<u64>,
 }
 
 impl Membership {
     /// The view of a node without peers.
     pub(crate) fn alone(node: u64) -> Self {
-        Self { live: vec![node], joined: BTreeMap::new(), size: 1, cut_off_since: None }
+        Self { live: vec![node], joined: BTreeMap::new(), size: 1, absent: Vec::new() }
     }
 
     /// The view that follows this one, from the members' current states.
@@ -49,13 +47,24 @@ impl Membership {
                 !has_majority || has_started && !has_ended && silence < UNREACHABLE_SHARE
             }
         };
+        let absent = members.iter().filter(|(node, state)| {
+            matches!(state, MemberState::Silent { has_ended: false, .. })
+                && !has_share(*node, *state)
+        });
         let live = members.iter().filter(|(_, state)| *state == MemberState::Serving);
         Self {
             live: live.map(|(node, _)| *node).collect(),
             joined: members.iter().map(|(node, _)| (*node, joined(*node))).collect(),
             size: members.iter().filter(|(node, state)| has_share(*node, *state)).count(),
-            cut_off_since: (!has_majority).then(|| self.cut_off_since.unwrap_or_else(Instant::now)),
+            absent: absent.map(|(node, _)| *node).collect(),
         }
+    }
+
+    /// Forgets the absent learners. Any number of them can vanish with their machines, so their
+    /// shares could add up to most of a limit.
+    pub(crate) fn with_voters(mut self, voters: &[u64]) -> Self {
+        self.absent.retain(|node| voters.contains(node));
+        self
     }
 
     /// Number of members that have a share of each limit.
@@ -86,14 +95,11 @@ impl Membership {
 
     /// The share of a rate that the live nodes have together, from 0 to 1.
     ///
-    /// The shares of both sides of a partition never add up to more than 1: a minority has stopped
-    /// before the majority takes its share. The exceptions are a plan that prefers to serve, and a
-    /// firewall whose rejections make a running member look ended.
+    /// The shares of both sides of a partition add up to 1. The exceptions are a limit that prefers to
+    /// serve, absent learners, and a firewall whose rejections make a running member look ended.
     pub(crate) fn share(&self, prefers_serving: bool) -> f64 {
-        match self.cut_off_since {
-            Some(since) if since.elapsed() >= MINORITY_USE && !prefers_serving => 0.0,
-            Some(_) | None => self.live.len() as f64 / self.size as f64,
-        }
+        let absent = if prefers_serving { 0 } else { self.absent.len() };
+        self.live.len() as f64 / (self.size + absent) as f64
     }
 }
 
@@ -135,12 +141,14 @@ mod tests {
             ("+++kkkkk", 2, true, 3, 1.0),
             ("+++???", 2, true, 6, 0.5),
             ("+++???", 12, true, 3, 1.0),
+            ("++?+??", 60, true, 3, 0.75),
+            ("++k", 60, true, 2, 1.0),
             ("+++?ssss", 2, true, 4, 0.75),
             ("+??+ssss", 60, false, 4, 0.5),
             ("+kk+", 2, false, 4, 0.5),
         ] {
             let members = members(states, Duration::from_secs(seconds));
-            let view = Membership::alone(1).updated(&members, has_majority);
+            let view = Membership::alone(1).updated(&members, has_majority).with_voters(&[1, 2, 3]);
             assert_eq!((view.size(), view.share(false)), (size, share), "{states} {seconds}");
         }
     }
@@ -150,10 +158,10 @@ mod tests {
         let seconds = Duration::from_secs;
         let view = Membership::alone(1).updated(&members("++", seconds(0)), true);
         let view = view.updated(&members("++??", seconds(2)), true);
-        assert_eq!(view.share(false), 1.0);
+        assert_eq!(view.share(true), 1.0);
         tokio::time::advance(seconds(3)).await;
         for (silence, share) in [(5, 1.0), (2, 0.5)] {
-            assert_eq!(view.updated(&members("++??", seconds(silence)), true).share(false), share);
+            assert_eq!(view.updated(&members("++??", seconds(silence)), true).share(true), share);
         }
     }
 
@@ -174,9 +182,8 @@ mod tests {
                 assert!(one.share(false) + other.share(false) <= 1.0, "{one:?} {other:?}");
                 tokio::time::advance(Duration::from_secs(1)).await;
             }
-            assert_eq!(other.share(false), 0.0);
-            assert_eq!(other.share(true), other.live.len() as f64 / other.size as f64);
-            assert_eq!(one.share(false), if has_majority { 1.0 } else { 0.0 });
+            assert_eq!(one.share(false) + other.share(false), 1.0);
+            assert_eq!(one.share(true), if has_majority { 1.0 } else { 0.5 });
         }
     }
 }

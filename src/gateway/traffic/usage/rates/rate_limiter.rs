@@ -1,38 +1,29 @@
-//! Rate limits across the cluster, as one node applies them.
-//!
-//! Each rate of a key has a [shared token bucket](super::shared_bucket), which one node owns. The
-//! others draw a few tokens ahead from it, so that most requests find a token on their own node.
+//! Sends this node's draws to the owners of buckets, and serves the buckets that this node owns.
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use futures_util::FutureExt;
 use parking_lot::Mutex;
 use tokio::task::JoinHandle;
-use tokio::time::{Instant, sleep_until, timeout_at};
+use tokio::time::{Instant, timeout_at};
 use turnpike_cluster::{Cluster, Message, SendError};
 
 use super::candidates::{Candidates, OwnerChoice, PASSED_OVER};
-use super::draw_messages::{DrawFailure, DrawThrottle, DrawTokens, Drawn, Visit};
-use super::local_tokens::{
-    Drawing, LocalTokens, OWNER_TIMEOUT, REQUEST_TIMEOUT, RETRY_DELAY, Shortage,
-};
+use super::draw_messages::{DrawFailure, DrawRate, DrawThrottle, DrawTokens, Drawn, Visit};
+use super::local_tokens::{OWNER_TIMEOUT, REQUEST_TIMEOUT, Subject};
 use super::membership::Membership;
 use super::shared_bucket::SharedBucket;
-use super::shared_throttle::Owners;
-use super::waiters::Waiter;
-use crate::usage::limits::Rate;
+use super::shared_throttle::{Owners, PendingDraw, SharedThrottle};
 use turnpike_observe::tasks;
 
-/// Maximum number of requests that wait for the same tokens.
-const MAX_WAITING: usize = 10_000;
-/// The part of a key's limit that all nodes together may draw without a need. A key that stays far
-/// below its limit then draws once in the tokens' lifetime.
-const SPARE_SHARE: f64 = 0.01;
-/// Number of buckets on a node above which idle ones are dropped.
-const MAX_IDLE_BUCKETS: usize = 10_000;
+/// Interval at which idle buckets are dropped, in seconds.
+const SWEEP_INTERVAL: u64 = 10;
+/// Time for which keys draw with the message of earlier releases after an owner needed it, in seconds.
+const OLD_MESSAGE_PERIOD: u64 = 5;
 
 /// Draws tokens for this node's callers, and owns buckets for all nodes. Cheap to clone.
 #[derive(Clone)]
@@ -45,39 +36,48 @@ struct Inner {
     process: u64,
     buckets: Mutex<HashMap<String, SharedBucket>>,
     membership: ArcSwap<Membership>,
+    /// A copy of the membership's size, which is cheaper for requests to read.
+    nodes: AtomicU64,
     candidates: Mutex<Candidates>,
+    /// In seconds since `started`.
+    next_sweep: AtomicU64,
+    /// In seconds since `started`.
+    old_message_until: AtomicU64,
 }
 
 impl RateLimiter {
     /// The limiter of usage plans.
     pub(crate) fn new(cluster: &Cluster) -> Self {
-        Self::serving(cluster, Inner::draw)
+        Self::alone(cluster).serving(Inner::draw_rate).serving(Inner::draw)
     }
 
     /// The limiter of throttles, which has its own buckets and message.
     pub(crate) fn for_throttles(cluster: &Cluster) -> Self {
-        Self::serving(cluster, Inner::draw_throttle)
+        Self::alone(cluster).serving(Inner::draw_throttle)
     }
 
-    fn serving<M: Message<Reply = Drawn>>(
-        cluster: &Cluster,
-        serve: fn(&Inner, u64, &M) -> Drawn,
-    ) -> Self {
+    fn alone(cluster: &Cluster) -> Self {
         let membership = Membership::alone(cluster.id());
-        let limiter = Self(Arc::new(Inner {
+        Self(Arc::new(Inner {
             cluster: cluster.clone(),
             started: Instant::now(),
             process: rand::random(),
             buckets: Mutex::default(),
             membership: ArcSwap::from_pointee(membership),
             candidates: Mutex::default(),
-        }));
-        let owner = Arc::downgrade(&limiter.0);
-        cluster.receive(move |node, ask: M| {
+            nodes: AtomicU64::new(1),
+            next_sweep: AtomicU64::new(0),
+            old_message_until: AtomicU64::new(0),
+        }))
+    }
+
+    fn serving<M: Message<Reply = Drawn>>(self, serve: fn(&Inner, u64, &M) -> Drawn) -> Self {
+        let owner = Arc::downgrade(&self.0);
+        self.0.cluster.receive(move |node, ask: M| {
             let drawn = owner.upgrade().map(|inner| serve(&inner, node, &ask)).unwrap_or_default();
             async move { drawn }
         });
-        limiter
+        self
     }
 
     /// Updates which members are live, from what the cluster has heard of them, and drops idle
@@ -85,101 +85,46 @@ impl RateLimiter {
     pub(crate) fn refresh(&self) {
         self.0.refresh_membership();
         let now = self.0.started.elapsed();
-        let mut buckets = self.0.buckets.lock();
-        if buckets.len() > MAX_IDLE_BUCKETS {
-            buckets.retain(|_, bucket| !bucket.is_idle(now));
+        if now.as_secs() >= self.0.next_sweep.load(Ordering::Relaxed) {
+            self.0.next_sweep.store(now.as_secs() + SWEEP_INTERVAL, Ordering::Relaxed);
+            self.0.buckets.lock().retain(|_, bucket| !bucket.is_idle(now));
         }
     }
 
     /// Number of members that have a share of each limit.
     pub(crate) fn nodes(&self) -> u64 {
-        self.0.membership.load().size() as u64
+        self.0.nodes.load(Ordering::Relaxed)
     }
 
     /// The time to add to a timeout for slow links and disks.
     pub(crate) fn allowance(&self) -> Duration {
         self.0.cluster.allowance()
     }
-
-    /// The share of each throttle that this node's side of the cluster has.
-    pub(crate) fn share_of_throttles(&self) -> f64 {
-        self.0.membership.load().share(true)
-    }
-
-    /// Takes a token, and draws more where none is left.
-    ///
-    /// Waits for a while where the bucket's owner can't be reached.
-    pub(crate) async fn take(&self, local: &LocalTokens) -> Result<(), Shortage> {
-        let arrived = self.0.now();
-        if local.take(arrived) || Box::pin(self.wait_for_token(local)).await {
-            return Ok(());
-        }
-        let share = if local.is_delayed(arrived) || local.is_cut_off.load(Ordering::Acquire) {
-            0.0
-        } else {
-            self.0.membership.load().share(local.prefers_serving.load(Ordering::Relaxed))
-        };
-        Err(local.shortage(share, arrived))
-    }
-
-    async fn wait_for_token(&self, local: &LocalTokens) -> bool {
-        let Some(_waiter) = Waiter::join(&local.waiting, MAX_WAITING) else { return false };
-        let arrived = self.0.now();
-        let deadline = Instant::now() + REQUEST_TIMEOUT + self.allowance();
-        loop {
-            if local.take(self.0.now()) {
-                return true;
-            }
-            if self.0.now() < local.empty_until.load(Ordering::Acquire) || Instant::now() > deadline
-            {
-                return false;
-            }
-            let ended = local.drawing_ended.notified();
-            tokio::pin!(ended);
-            ended.as_mut().enable();
-            if let Some(_drawing) = Drawing::begin(local) {
-                if self.draw(local, arrived, deadline).await.is_none() {
-                    if Instant::now() + RETRY_DELAY > deadline {
-                        return false;
-                    }
-                    sleep_until(Instant::now() + RETRY_DELAY).await;
-                }
-            } else if timeout_at(deadline, ended).await.is_err() {
-                return false;
-            }
-        }
-    }
-
-    /// Draws tokens from the bucket's owner, be it this node. None if the owner did not answer.
-    async fn draw(&self, local: &LocalTokens, arrived: u64, deadline: Instant) -> Option<()> {
-        let before = self.0.now();
-        let mut ask = DrawTokens::next(local, before);
-        let Rate { per_second, burst } = local.rate;
-        let spare = per_second.min(burst as f64) * SPARE_SHARE / self.nodes() as f64;
-        ask.wanted = ask.wanted.max(spare as u64);
-        // A slow owner still serves a draw that has timed out, and those tokens are lost. The draw
-        // therefore waits until the owner would count as silent.
-        let timeout = |owner| {
-            let silence = self.0.cluster.silence(owner).unwrap_or(Duration::MAX);
-            let left = deadline.saturating_duration_since(Instant::now());
-            (REQUEST_TIMEOUT / 2).saturating_sub(silence).min(left).max(OWNER_TIMEOUT)
-        };
-        let drawn = self.0.ask(local, &ask, Inner::draw, timeout).await.ok();
-        let now = self.0.now();
-        local.is_cut_off.store(drawn.is_none(), Ordering::Release);
-        local.record_wait(arrived, now, self.allowance());
-        drawn?.add_to(local, before, now);
-        Some(())
-    }
 }
 
 impl Owners for RateLimiter {
-    async fn draw_throttle(
-        &self,
-        local: &LocalTokens,
-        ask: DrawThrottle,
-    ) -> Result<Drawn, DrawFailure> {
-        self.0.ask(local, &ask, Inner::draw_throttle, |_| OWNER_TIMEOUT).await
+    fn start_draw(&self, draw: PendingDraw, ask: DrawThrottle) {
+        let (inner, subject) = (Arc::clone(&self.0), draw.throttle.local.lock().subject);
+        let mut task = Box::pin(async move {
+            let result = if subject == Subject::Stage {
+                inner.ask(&draw.throttle, &ask, Inner::draw_throttle, |_| OWNER_TIMEOUT).await
+            } else {
+                inner.ask_for_key(&draw.throttle, DrawRate(ask)).await
+            };
+            draw.end(result);
+        });
+        // A draw from this node's own bucket ends at once, and needs no task.
+        if task.as_mut().now_or_never().is_none() {
+            tasks::spawn(task);
+        }
+    }
+
+    fn members(&self) -> u64 {
+        self.nodes()
+    }
+
+    fn share(&self, subject: Subject) -> f64 {
+        self.0.membership.load().share(subject.prefers_serving())
     }
 
     fn usual_delay(&self) -> Duration {
@@ -188,9 +133,26 @@ impl Owners for RateLimiter {
 }
 
 impl Inner {
-    /// Nanoseconds since the start.
-    fn now(&self) -> u64 {
-        u64::try_from(self.started.elapsed().as_nanos()).unwrap_or(u64::MAX)
+    async fn ask_for_key(
+        self: &Arc<Self>,
+        local: &SharedThrottle,
+        ask: DrawRate,
+    ) -> Result<Drawn, DrawFailure> {
+        // A slow owner still serves a draw that has timed out, and those tokens are lost. The draw
+        // therefore waits until the owner would count as silent.
+        let timeout = |owner| {
+            let silence = self.cluster.silence(owner).unwrap_or(Duration::MAX);
+            (REQUEST_TIMEOUT / 2).saturating_sub(silence).max(OWNER_TIMEOUT)
+        };
+        let now = self.started.elapsed().as_secs();
+        if now >= self.old_message_until.load(Ordering::Relaxed) {
+            let result = self.ask(local, &ask, Self::draw_rate, timeout).await;
+            if result.err() != Some(DrawFailure::Unsupported) {
+                return result;
+            }
+            self.old_message_until.store(now + OLD_MESSAGE_PERIOD, Ordering::Relaxed);
+        }
+        Ok(ask.0.repay(self.ask(local, &ask.0.with_repayment(), Self::draw, timeout).await?))
     }
 
     fn refresh_membership(&self) {
@@ -200,7 +162,10 @@ impl Inner {
         // A node that is joining or leaving is not in the roster, and keeps its last view.
         if roster.get(self.cluster.id()).is_some() {
             let members: Vec<_> = roster.members().iter().map(|it| (it.id, it.state)).collect();
-            self.membership.store(Arc::new(before.updated(&members, roster.is_main_side())));
+            let after =
+                before.updated(&members, roster.is_main_side()).with_voters(&roster.voter_ids());
+            self.nodes.store(after.size().max(1) as u64, Ordering::Relaxed);
+            self.membership.store(Arc::new(after));
         }
         candidates.update(&before, &self.membership.load());
     }
@@ -211,7 +176,7 @@ impl Inner {
     /// its place at once. All nodes find the same one. A silent owner is replaced when the roster says so.
     async fn ask<M: Message<Reply = Drawn> + Clone + Sync>(
         self: &Arc<Self>,
-        local: &LocalTokens,
+        local: &SharedThrottle,
         ask: &M,
         serve: fn(&Self, u64, &M) -> Drawn,
         timeout: impl Fn(u64) -> Duration,
@@ -247,7 +212,7 @@ impl Inner {
     }
 
     /// The member to draw from. Starts the probe of a new member that should own the bucket.
-    fn choose_owner(self: &Arc<Self>, local: &LocalTokens) -> Option<u64> {
+    fn choose_owner(self: &Arc<Self>, local: &SharedThrottle) -> Option<u64> {
         let recent_owner = local.recent_owner();
         let OwnerChoice { owner, probe } =
             self.candidates.lock().choose(&self.membership.load(), &local.bucket, recent_owner)?;
@@ -278,6 +243,10 @@ impl Inner {
 
     fn draw(&self, node: u64, ask: &DrawTokens) -> Drawn {
         self.visit(node, ask, |bucket, visit| ask.serve(bucket, visit))
+    }
+
+    fn draw_rate(&self, node: u64, ask: &DrawRate) -> Drawn {
+        self.draw_throttle(node, &ask.0)
     }
 
     fn draw_throttle(&self, node: u64, ask: &DrawThrottle) -> Drawn {

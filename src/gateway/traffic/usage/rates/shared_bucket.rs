@@ -3,7 +3,7 @@
 //!
 //! Tokens that a node has drawn and may not have spent count against the burst, so that the tokens
 //! in the bucket and on all nodes are never more than the burst. While nodes agree on the owner, no
-//! more requests pass in any time than rate and burst allow. When the owner changes, the nodes that
+//! more tokens are drawn in any time than rate and burst allow. When the owner changes, the nodes that
 //! drew last know what was left in its bucket, and tell the next owner.
 
 use std::collections::BTreeMap;
@@ -104,7 +104,7 @@ impl SharedBucket {
         }
         // Long enough that there is a token, and short enough that the bucket does not overflow
         // meanwhile.
-        let next = (1.0 - self.level.fract()) / per_second;
+        let next = (1.0 - self.level) / per_second;
         let delay = RETRY_DELAY.as_secs_f64().min(burst / 2.0 / per_second).max(next);
         (tokens, Duration::from_secs_f64(delay.min(3600.0)))
     }

@@ -1,7 +1,7 @@
 //! Connects this node's throttles with the other nodes, if the cluster counts them.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use turnpike_cluster::Cluster;
@@ -18,8 +18,6 @@ pub(crate) struct ThrottleCounter {
     limiter: RateLimiter,
     /// Whether the throttles' scope is the cluster.
     is_shared: AtomicBool,
-    /// A copy of the number of members with a share, which is cheaper for requests to read.
-    members: AtomicU64,
 }
 
 impl ThrottleCounter {
@@ -28,21 +26,15 @@ impl ThrottleCounter {
         let counter = Arc::new(Self {
             limiter: RateLimiter::for_throttles(cluster),
             is_shared: AtomicBool::new(false),
-            members: AtomicU64::new(1),
         });
-        counter.refresh();
+        counter.limiter.refresh();
         let weak = Arc::downgrade(&counter);
         actix_web::rt::spawn(async move {
-            while weak.upgrade().inspect(|counter| counter.refresh()).is_some() {
+            while weak.upgrade().inspect(|counter| counter.limiter.refresh()).is_some() {
                 tokio::time::sleep(REFRESH_INTERVAL).await;
             }
         });
         counter
-    }
-
-    fn refresh(&self) {
-        self.limiter.refresh();
-        self.members.store(self.limiter.nodes(), Ordering::Relaxed);
     }
 
     /// Switches between counting in the cluster and counting per node.
@@ -52,15 +44,11 @@ impl ThrottleCounter {
 
     /// Whether this node shares its throttles with any other node.
     pub(crate) fn is_shared(&self) -> bool {
-        self.is_shared.load(Ordering::Relaxed) && self.members.load(Ordering::Relaxed) > 1
+        self.is_shared.load(Ordering::Relaxed) && self.limiter.nodes() > 1
     }
 
     /// Takes a token from a shared throttle.
-    pub(crate) async fn take(&self, throttle: &SharedThrottle) -> Result<(), Shortage> {
-        let members = self.members.load(Ordering::Relaxed);
-        if throttle.take(&self.limiter, members).await {
-            return Ok(());
-        }
-        Err(throttle.shortage(self.limiter.share_of_throttles(), members))
+    pub(crate) async fn take(&self, throttle: &Arc<SharedThrottle>) -> Result<(), Shortage> {
+        throttle.take(&self.limiter, || ()).await
     }
 }

@@ -1,10 +1,11 @@
-//! Throttles on simulated nodes, while the load moves between them.
+//! Throttles and the rate limits of keys on simulated nodes, while the load moves between them.
 //!
 //! The network and the callers are simulated. The reserve, the draws, the shared bucket and the
 //! fallback are the product's code. The reference is one bucket that sees the same requests.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 
 use rand::rngs::StdRng;
@@ -14,10 +15,10 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::usage::limits::Rate;
 use crate::usage::rates::draw_messages::{DrawFailure, DrawThrottle, Drawn, Visit};
-use crate::usage::rates::local_tokens::{LocalTokens, REQUEST_TIMEOUT, Shortage};
+use crate::usage::rates::local_tokens::{REQUEST_TIMEOUT, Shortage, Subject};
 use crate::usage::rates::refill_time::RefillTime;
 use crate::usage::rates::shared_bucket::SharedBucket;
-use crate::usage::rates::shared_throttle::{Owners, SharedThrottle};
+use crate::usage::rates::shared_throttle::{Owners, PendingDraw, SharedThrottle};
 
 /// Duration of a run.
 const DURATION: Duration = Duration::from_secs(30);
@@ -46,6 +47,8 @@ enum Owner {
     Unreachable,
     /// The owner's release does not count throttles.
     Outdated,
+    /// The owner runs 0.4.0, and cannot deduct the requests of keys.
+    Previous,
     /// Draws fail at once for this time in each [`OUTAGE_INTERVAL`], as if a DNS lookup failed.
     Failing(Duration),
     /// The owner pauses for this time in each [`OUTAGE_INTERVAL`], and then serves all draws.
@@ -60,6 +63,20 @@ struct Case {
     traffic: f64,
     load: Load,
     owner: Owner,
+    subject: Subject,
+    round_trip: Duration,
+    duration: Duration,
+}
+
+#[derive(Debug)]
+struct Outcome {
+    /// The passed requests as a multiple of the reference's.
+    passed: f64,
+    /// The part of all requests that waited.
+    waited: f64,
+    draws: u64,
+    /// The burst that one bucket with 105% of the rate would need for the passed requests.
+    burst: f64,
 }
 
 struct World {
@@ -68,18 +85,36 @@ struct World {
     bucket: RefCell<SharedBucket>,
     random: RefCell<StdRng>,
     draws: Cell<u64>,
-    passed: Cell<u64>,
+    waits: Cell<u32>,
+    /// The time of each passed request, in seconds.
+    passed: RefCell<Vec<f64>>,
 }
 
 /// One node's connection to the owner.
+#[derive(Clone)]
 struct Link(Rc<World>, u64);
 
 impl Owners for Link {
-    async fn draw_throttle(
-        &self,
-        _: &LocalTokens,
-        ask: DrawThrottle,
-    ) -> Result<Drawn, DrawFailure> {
+    fn start_draw(&self, draw: PendingDraw, ask: DrawThrottle) {
+        let link = self.clone();
+        spawn_local(async move { draw.end(link.draw(ask).await) });
+    }
+
+    fn members(&self) -> u64 {
+        self.0.case.nodes
+    }
+
+    fn share(&self, _: Subject) -> f64 {
+        1.0
+    }
+
+    fn usual_delay(&self) -> Duration {
+        self.0.case.round_trip
+    }
+}
+
+impl Link {
+    async fn draw(&self, ask: DrawThrottle) -> Result<Drawn, DrawFailure> {
         let Self(world, node) = self;
         world.draws.set(world.draws.get() + 1);
         let since_outage = world.started.elapsed().as_millis() % OUTAGE_INTERVAL.as_millis();
@@ -91,25 +126,27 @@ impl Owners for Link {
             }
             Owner::Outdated => return Err(DrawFailure::Unsupported),
             Owner::Pausing(outage) => outage.saturating_sub(since_outage),
-            Owner::Failing(_) | Owner::Healthy => Duration::ZERO,
+            Owner::Failing(_) | Owner::Healthy | Owner::Previous => Duration::ZERO,
         };
         let serving = spawn_local(Rc::clone(world).serve(*node, ask, pause));
-        let served = timeout(TIMEOUT, serving).await.map_err(|_| DrawFailure::Unreachable)?;
+        let within =
+            if world.case.subject == Subject::Stage { TIMEOUT } else { REQUEST_TIMEOUT / 2 };
+        let served = timeout(within, serving).await.map_err(|_| DrawFailure::Unreachable)?;
         Ok(served.expect("the owner's response"))
-    }
-
-    fn usual_delay(&self) -> Duration {
-        Duration::ZERO
     }
 }
 
 impl World {
     /// Serves a draw after a pause, even if the node has stopped waiting for it.
     async fn serve(self: Rc<Self>, node: u64, ask: DrawThrottle, pause: Duration) -> Drawn {
-        let delay = || Duration::from_millis(self.random.borrow_mut().random_range(0..=2));
+        let jitter = || Duration::from_millis(self.random.borrow_mut().random_range(0..=2));
+        let delay = || self.case.round_trip / 2 + jitter();
         sleep(pause + delay()).await;
         let visit = Visit { node, process: 1, share: 1.0, now: self.started.elapsed() };
-        let drawn = ask.serve(&mut self.bucket.borrow_mut(), visit);
+        let drawn = match (self.case.owner, &mut *self.bucket.borrow_mut()) {
+            (Owner::Previous, bucket) => ask.repay(ask.with_repayment().serve(bucket, visit)),
+            (_, bucket) => ask.serve(bucket, visit),
+        };
         sleep(delay()).await;
         drawn
     }
@@ -127,15 +164,14 @@ impl World {
     }
 }
 
-/// Runs a case. Returns the passed requests as a multiple of the reference's, and the draws.
-fn run(case: Case) -> (f64, u64) {
+fn run(case: Case) -> Outcome {
     let _panics = turnpike_fuzz::PanicGuard::start();
     let runtime =
         tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
     LocalSet::new().block_on(&runtime.expect("a runtime"), offer_load(case))
 }
 
-async fn offer_load(case: Case) -> (f64, u64) {
+async fn offer_load(case: Case) -> Outcome {
     let Rate { per_second, burst } = case.rate;
     let world = Rc::new(World {
         case,
@@ -143,12 +179,16 @@ async fn offer_load(case: Case) -> (f64, u64) {
         bucket: RefCell::new(SharedBucket::new(case.rate, Duration::ZERO)),
         random: RefCell::new(StdRng::seed_from_u64(case.nodes)),
         draws: Cell::new(0),
-        passed: Cell::new(0),
+        waits: Cell::new(0),
+        passed: RefCell::default(),
     });
-    let throttles: Vec<_> =
-        (0..case.nodes).map(|_| Rc::new(SharedThrottle::new("stage", per_second, burst))).collect();
+    let throttles: Vec<_> = (0..case.nodes)
+        .map(|_| SharedThrottle::new(String::new(), case.subject, case.rate))
+        .collect();
     let (reference, mut expected, mut arrival) = (RefillTime::default(), 0, Duration::ZERO);
-    while arrival < DURATION {
+    let mut offered = 0;
+    while arrival < case.duration {
+        offered += 1;
         let gap = world.random.borrow_mut().random_range(0.0..2.0) / (per_second * case.traffic);
         arrival += Duration::from_secs_f64(gap);
         if arrival > world.started.elapsed() {
@@ -157,26 +197,125 @@ async fn offer_load(case: Case) -> (f64, u64) {
         let now = world.started.elapsed().as_nanos() as u64;
         expected += u32::from(reference.take(per_second, burst, now));
         let link = Link(Rc::clone(&world), world.node());
-        let throttle = Rc::clone(&throttles[link.1 as usize]);
+        let throttle = Arc::clone(&throttles[link.1 as usize]);
         spawn_local(async move {
             let max_wait = match case.owner {
-                Owner::Healthy | Owner::Outdated => TIMEOUT,
+                Owner::Healthy | Owner::Outdated => TIMEOUT + case.round_trip * 4,
                 _ => REQUEST_TIMEOUT + TIMEOUT * 2,
             };
-            let taken = timeout(max_wait, throttle.take(&link, case.nodes));
-            let is_allowed = taken.await.expect("the wait is limited");
-            if !is_allowed && case.traffic < 1.0 && !matches!(case.owner, Owner::Healthy) {
-                assert_eq!(throttle.shortage(1.0, case.nodes), Shortage::Cluster, "{case:?}");
+            let taken = throttle.take(&link, || link.0.waits.set(link.0.waits.get() + 1));
+            match timeout(max_wait, taken).await.expect("the wait is limited") {
+                Ok(()) => link.0.passed.borrow_mut().push(link.0.started.elapsed().as_secs_f64()),
+                Err(_)
+                    if case.traffic >= 1.0
+                        || matches!(case.owner, Owner::Healthy | Owner::Previous) => {}
+                Err(shortage) => assert_eq!(shortage, Shortage::Cluster, "{case:?}"),
             }
-            link.0.passed.set(link.0.passed.get() + u64::from(is_allowed));
         });
     }
     sleep(REQUEST_TIMEOUT * 2).await;
-    (world.passed.get() as f64 / f64::from(expected), world.draws.get())
+    let passed = world.passed.take();
+    let depths = passed.windows(2).scan(1.0_f64, |depth, times| {
+        *depth = (*depth - (times[1] - times[0]) * per_second * 1.05).max(0.0) + 1.0;
+        Some(*depth)
+    });
+    Outcome {
+        passed: passed.len() as f64 / f64::from(expected),
+        waited: f64::from(world.waits.get()) / f64::from(offered),
+        draws: world.draws.get(),
+        burst: depths.fold(1.0, f64::max),
+    }
 }
 
 fn case(nodes: u64, (per_second, burst): (f64, i64), traffic: f64, load: Load) -> Case {
-    Case { nodes, rate: Rate { per_second, burst }, traffic, load, owner: Owner::Healthy }
+    let (rate, owner, subject) = (Rate { per_second, burst }, Owner::Healthy, Subject::Stage);
+    Case {
+        nodes,
+        rate,
+        traffic,
+        load,
+        owner,
+        subject,
+        round_trip: Duration::ZERO,
+        duration: DURATION,
+    }
+}
+
+/// Offers about `requests` requests to keys of ordinary plans, on fast and slow links.
+fn check_plans(
+    nodes: &[u64],
+    owner: Owner,
+    (traffic, requests): (f64, f64),
+    holds: impl Fn(&Case, &Outcome) -> bool,
+) {
+    let (subject, mut misses) = (Subject::Key { prefers_serving: false }, Vec::new());
+    for &nodes in nodes {
+        for limit in [(5.0, 10), (10.0, 20), (50.0, 100), (100.0, 200)] {
+            for round_trip in [0, 80].map(Duration::from_millis) {
+                for load in [Load::Even, Load::Jumping] {
+                    let duration = Duration::from_secs_f64(requests / traffic / limit.0);
+                    let case = Case {
+                        owner,
+                        subject,
+                        round_trip,
+                        duration,
+                        ..case(nodes, limit, traffic, load)
+                    };
+                    let outcome = run(case);
+                    misses.extend(
+                        (!holds(&case, &outcome)).then(|| format!("{outcome:.3?} {case:?}")),
+                    );
+                }
+            }
+        }
+    }
+    assert!(misses.is_empty(), "{}", misses.join("\n"));
+}
+
+#[test]
+fn the_first_request_of_a_key_causes_no_message() {
+    check_plans(&[3, 25], Owner::Healthy, (0.01, 1e-6), |_, it| it.passed == 1.0 && it.draws == 0);
+}
+
+#[test]
+fn keys_below_their_limits_pass_and_rarely_wait() {
+    for (owner, traffic) in [
+        (Owner::Healthy, 0.02),
+        (Owner::Healthy, 0.3),
+        (Owner::Previous, 0.3),
+        (Owner::Healthy, 0.8),
+    ] {
+        check_plans(&[3, 25], owner, (traffic, 500.0), passes_promptly);
+    }
+}
+
+/// On a slow link, a busy key waits for the first draws after each move to another node.
+fn passes_promptly(case: &Case, outcome: &Outcome) -> bool {
+    let may_wait = if case.round_trip.is_zero() || case.traffic < 0.1 { 0.015 } else { 0.1 };
+    outcome.passed == 1.0 && outcome.waited <= may_wait
+}
+
+#[test]
+fn the_rate_of_a_key_holds_within_five_percent() {
+    for (owner, traffic) in [(Owner::Healthy, 1.1), (Owner::Healthy, 2.0), (Owner::Previous, 2.0)] {
+        check_plans(&[3, 25], owner, (traffic, 800.0 * traffic), |case, it| {
+            let burst = case.rate.burst as f64 * 1.05 + 3.0 * case.nodes as f64;
+            (it.passed - 1.0).abs() <= 0.05 && it.burst <= burst
+        });
+    }
+}
+
+#[test]
+fn a_single_node_counts_a_key_exactly() {
+    check_plans(&[1], Owner::Healthy, (3.0, 500.0), |_, it| it.passed == 1.0 && it.draws == 0);
+}
+
+#[test]
+fn a_key_within_the_share_of_a_node_does_not_need_the_owner() {
+    let outage = Duration::from_secs(2);
+    for owner in [Owner::Unreachable, Owner::Failing(outage), Owner::Pausing(outage)] {
+        check_plans(&[3], owner, (0.2, 300.0), passes_promptly);
+    }
 }
 
 #[test]
@@ -187,7 +326,7 @@ fn a_throttle_holds_within_five_percent_while_load_moves() {
             for traffic in [0.5, 1.0, 3.0] {
                 for load in [Load::Even, Load::Jumping, Load::Skewed] {
                     let case = case(nodes, limit, traffic, load);
-                    let (passed, _) = run(case);
+                    let Outcome { passed, .. } = run(case);
                     misses.extend(((passed - 1.0).abs() > 0.05).then_some((passed, case)));
                 }
             }
@@ -200,7 +339,8 @@ fn a_throttle_holds_within_five_percent_while_load_moves() {
 fn a_limit_far_above_the_traffic_causes_no_messages() {
     for nodes in [3, 5] {
         for (traffic, load) in [(0.03, Load::Even), (0.008, Load::Jumping)] {
-            assert_eq!(run(case(nodes, (10_000.0, 5000), traffic, load)), (1.0, 0), "{load:?}");
+            let outcome = run(case(nodes, (10_000.0, 5000), traffic, load));
+            assert_eq!((outcome.passed, outcome.draws), (1.0, 0), "{load:?}");
         }
     }
 }
@@ -212,9 +352,9 @@ fn a_short_outage_of_the_owner_rejects_no_caller_within_the_limit() {
         for nodes in [3, 9] {
             for load in [Load::Even, Load::Jumping, Load::Skewed] {
                 let case = Case { owner, ..case(nodes, (20.0, 20), 0.7, load) };
-                assert_eq!(run(case).0, 1.0, "{case:?}");
+                assert_eq!(run(case).passed, 1.0, "{case:?}");
                 // Each of the three outages can add the burst of the nodes' shares.
-                let (passed, _) = run(Case { traffic: 3.0, ..case });
+                let Outcome { passed, .. } = run(Case { traffic: 3.0, ..case });
                 assert!((0.95..1.25).contains(&passed), "{passed} {case:?}");
             }
         }
@@ -227,7 +367,7 @@ fn requests_that_an_outage_gathers_beyond_the_burst_are_not_blamed_on_callers() 
     let outages = [400, 700, 1800].map(Duration::from_millis);
     for owner in [outages.map(Owner::Failing), outages.map(Owner::Pausing)].concat() {
         let case = Case { owner, ..case(9, (100.0, 20), 0.7, Load::Jumping) };
-        let (passed, _) = run(case);
+        let Outcome { passed, .. } = run(case);
         assert!((0.85..=1.0).contains(&passed), "{passed} {case:?}");
     }
 }
@@ -236,7 +376,7 @@ fn requests_that_an_outage_gathers_beyond_the_burst_are_not_blamed_on_callers() 
 fn nodes_that_cannot_reach_the_owner_use_their_shares() {
     for (nodes, owner) in [(3, Owner::Unreachable), (5, Owner::Unreachable), (3, Owner::Outdated)] {
         let case = case(nodes, (100.0, 100), 3.0, Load::Even);
-        let (passed, draws) = run(Case { owner, ..case });
+        let Outcome { passed, draws, .. } = run(Case { owner, ..case });
         // The reserves come in addition to the shares.
         assert!((0.95..1.06).contains(&passed), "{passed}");
         assert!(draws <= nodes * 2 * DURATION.as_secs(), "{draws}");
