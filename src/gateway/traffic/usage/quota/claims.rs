@@ -2,7 +2,7 @@
 
 use crate::usage::host::Members;
 use crate::usage::report::Need;
-use turnpike_catalog::usage::{ALLOWANCE_DIVISOR, Seats, Terms};
+use turnpike_catalog::usage::{ALLOWANCE_DIVISOR, SeatId, Seats, Terms};
 
 /// Number of members that can have a full allowance. Together, they claim half of a quota.
 const FULL_MEMBERS: usize = 50;
@@ -17,19 +17,28 @@ const MIN_SPARE: u64 = 16;
 /// Nobody knows which keys a lost seat has served, so its allowance is withheld from all of them. After
 /// `n` losses in a period, an allowance is divided by `n (n + 1)`. Any number of successive losses
 /// then adds up to less than two full allowances.
-pub(super) fn allowance(terms: &Terms, seats: &Seats, members: &Members) -> u64 {
+pub(super) fn allowance(terms: &Terms, seats: &Seats, own: SeatId, members: &Members) -> u64 {
     if members.is_mixed {
         return 0;
     }
     // If the plan gets a quota, the other nodes have to wait for this node's counts.
     let Some(limit) = terms.limit else { return u64::MAX };
-    let lost = seats.0.iter().filter(|(id, seat)| {
-        seat.lost.is_some() && seat.is_voter == members.is_voter && terms.allowance(**id) > 0
+    let peers = seats.0.iter().filter(|(id, seat)| {
+        **id != own && seat.is_voter == members.is_voter && terms.allowance(**id) > 0
     });
-    let losses =
-        (lost.count() as u64).saturating_sub(if members.is_voter { SPARE_VOTERS } else { 0 });
+    let lost = peers.clone().filter(|(_, seat)| seat.lost.is_some()).count() as u64;
     let groups = members.all.len().div_ceil(FULL_MEMBERS).max(1) as u64;
-    limit / ALLOWANCE_DIVISOR / groups / (losses * (losses + 1)).max(1)
+    let after = |losses: u64| limit / ALLOWANCE_DIVISOR / groups / (losses * (losses + 1)).max(1);
+    if members.is_voter {
+        return after(lost.saturating_sub(SPARE_VOTERS));
+    }
+    // A learner that is down may be removed minutes later, so it counts as lost already. A single
+    // restart does not lower the allowances of the running learners.
+    let down =
+        peers.filter(|(_, it)| it.lost.is_none() && members.down.contains(&it.node)).count() as u64;
+    // Without a leader, this node cannot tell which learners are down.
+    let least = if members.leader.is_some() { after(lost + down) } else { 0 };
+    terms.allowance(own).clamp(least, after(lost + down.saturating_sub(1)))
 }
 
 /// One seat's claim on one key, after its reported amount was added.

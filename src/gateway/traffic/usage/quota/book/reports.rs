@@ -151,7 +151,7 @@ impl Book {
             let (wanted, recorded) =
                 self.terms(documents, &plan).ok().flatten().map_or((0, 0), |terms| {
                     (
-                        claims::allowance(&terms, &self.seats.1, &self.members),
+                        claims::allowance(&terms, &self.seats.1, self.seat, &self.members),
                         terms.allowance(self.seat),
                     )
                 });

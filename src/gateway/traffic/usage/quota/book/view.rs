@@ -44,6 +44,8 @@ impl Book {
     pub(crate) fn set_members(&mut self, members: Members) {
         let before = std::mem::replace(&mut self.members, members);
         if before.leader != self.members.leader {
+            self.unchecked = None;
+            self.signals.urgent.notify_one();
             self.signals.progress.notify_waiters();
             self.wake_all();
         }
