@@ -1,368 +1,397 @@
-//! A simulated node: its replica of the catalog, its clock, its leases and its background tasks.
+//! A simulated process: the product's ledger with a replica, a network, a disk and a clock.
 
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::future::poll_fn;
+use std::pin::pin;
 use std::rc::Rc;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::task::{Context, Wake, Waker};
 use std::time::{Duration, UNIX_EPOCH};
 
-use rand::Rng;
-use tokio::task::{AbortHandle, JoinHandle};
-use tokio::time::{Instant, sleep};
+use futures_util::FutureExt;
+use futures_util::future::join_all;
+use tokio::sync::Notify;
+use tokio::task::{AbortHandle, JoinHandle, spawn_local};
+use tokio::time::{Instant, sleep, timeout};
 
-use super::world::{CommitFate, World, unavailable, unknown};
+use super::oracle::Key;
+use super::world::{KEYS, World, names};
 use crate::usage::days::calendar::{Calendar, Reading};
 use crate::usage::days::clocks::ClockReplies;
-use crate::usage::days::open_day;
-use crate::usage::lease_store::LeaseStore;
-use crate::usage::quota::demand::{FEW_KEYS, REVIEW_INTERVAL};
-use crate::usage::quota::leased_tokens::Taken;
-use crate::usage::quota::leases::{Leases, revoke_tokens};
-use crate::usage::quota::ledger::Ledger;
-use crate::usage::quota::leftovers;
-use crate::usage::quota::local_quota::LocalQuota;
-use crate::usage::quota::round;
-use crate::usage::quota::usage_changes::{Batch, UsageChange};
-use turnpike_catalog::{Documents, Edit, TestCatalog, keys};
+use crate::usage::days::open_day::{self, Voters};
+use crate::usage::host::{Host, Members};
+use crate::usage::quota::Slot;
+use crate::usage::quota::journal::{Journal, Recovered};
+use crate::usage::quota::ledger::{Denied, Ledger};
+use crate::usage::report::Report;
+use turnpike_catalog::{Documents, Edit, Error, TestCatalog};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
 use turnpike_observe::clock::Clock;
 
-/// Interval between comparisons of clocks.
-const CLOCK_INTERVAL: Duration = Duration::from_secs(2);
-/// Interval between checks of whether a comparison is due.
-const CLOCK_POLL: Duration = Duration::from_millis(250);
-/// Interval between rounds of leases.
-const RENEWAL_INTERVAL: Duration = Duration::from_millis(30);
+/// The largest error of a clock, in hours.
+const MAX_ERROR: u64 = 48;
 
-/// One process of a node, from start to end.
-pub(super) struct Node {
-    pub(super) id: u64,
-    pub(super) leases: RefCell<Leases>,
-    pub(super) quotas: Vec<Arc<LocalQuota>>,
-    pub(super) calendar: Calendar,
-    /// How far the machine's clock is ahead of the right time, in seconds.
-    pub(super) clock_error: Arc<AtomicI64>,
-    pub(super) is_cut_off: Cell<bool>,
-    replica: RefCell<TestCatalog>,
-    /// Number of proposals of the log that are applied to the replica.
-    applied: Cell<usize>,
-    numbers: Cell<u64>,
-    tasks: RefCell<Vec<AbortHandle>>,
-    is_gone: Cell<bool>,
+/// What outlasts a process.
+#[derive(Default)]
+pub(super) struct Disk {
+    /// All writes to the journal, because a power cut can undo a snapshot too.
+    pub(super) writes: Vec<Vec<u8>>,
+    pub(super) snapshot: usize,
+    pub(super) is_complete: bool,
+    pub(super) is_closed: bool,
+    pub(super) is_full: bool,
+    /// Number of commits that the replica has.
+    pub(super) applied: usize,
 }
 
-/// The simulated cluster, as one node sees it.
-pub(super) struct NodeStore {
-    pub(super) world: Rc<World>,
-    pub(super) node: Rc<Node>,
+impl Journal for Rc<RefCell<Disk>> {
+    fn write(&mut self, entries: &[u8], is_snapshot: bool) {
+        let disk = &mut *self.borrow_mut();
+        disk.is_complete = !disk.is_full && (disk.is_complete || is_snapshot);
+        disk.snapshot = if is_snapshot { disk.writes.len() } else { disk.snapshot };
+        disk.writes.extend(disk.is_complete.then(|| entries.to_vec()));
+        disk.is_closed = false;
+    }
+
+    fn needs_snapshot(&self) -> bool {
+        !self.borrow().is_complete || self.borrow().writes.len() > self.borrow().snapshot + 30
+    }
+
+    fn close(&mut self) {
+        self.borrow_mut().is_closed = true;
+    }
+}
+
+pub(super) struct Node {
+    pub(super) ledger: Ledger<Link, Rc<RefCell<Disk>>>,
+    pub(super) slots: BTreeMap<Key, Slot>,
+    pub(super) is_serving: Cell<bool>,
+    /// The clock's error in hours, plus [`MAX_ERROR`].
+    clock: Arc<AtomicU64>,
+    /// Number of commits that the listener has passed to the ledger.
+    heard: Cell<usize>,
+    tasks: RefCell<Vec<AbortHandle>>,
+}
+
+/// The cluster, as one process sees it.
+pub(super) struct Link {
+    id: u64,
+    world: Rc<World>,
+    replica: RefCell<TestCatalog>,
+    applied: Cell<usize>,
+    changed: Notify,
 }
 
 impl Node {
-    /// Starts a process whose clock is ahead by `clock_error` seconds.
-    pub(super) fn start(world: &Rc<World>, id: u64, clock_error: i64) -> Rc<Self> {
-        let clock_error = Arc::new(AtomicI64::new(clock_error));
-        let (offset, time) = (Arc::clone(&clock_error), world.time);
-        let clock = Clock::from_fn(move || {
-            let seconds = offset.load(Ordering::Relaxed);
-            let right = UNIX_EPOCH + time.now();
-            if seconds < 0 {
-                right - Duration::from_secs(seconds.unsigned_abs())
-            } else {
-                right + Duration::from_secs(seconds.unsigned_abs())
+    /// Starts a process in the order of `PlanRegistry::start`. Its replica may have fallen behind.
+    pub(super) fn start(world: &Rc<World>, id: u64) {
+        let disk = Rc::clone(world.disks.borrow_mut().entry(id).or_default());
+        let (replica, applied, changed) = Default::default();
+        let link = Link { id, world: Rc::clone(world), replica, applied, changed };
+        link.apply(match disk.borrow().applied {
+            0 => usize::MAX,
+            applied => applied.saturating_sub(world.below(4) as usize).max(1),
+        });
+        let clock = Arc::new(AtomicU64::new(link.any_clock()));
+        let (error, (start, time)) = (Arc::clone(&clock), world.start);
+        let calendar = Calendar::new(Clock::from_fn(move || {
+            UNIX_EPOCH + time + start.elapsed() + Duration::from_secs(3600 * error.load(Relaxed))
+                - Duration::from_secs(3600 * MAX_ERROR)
+        }));
+        let (entries, is_complete) = (disk.borrow().writes.concat(), disk.borrow().is_complete);
+        let ledger = Ledger::new(link, calendar, disk, &Recovered { entries, is_complete });
+        let slots = KEYS.map(|key| (key, ledger.open(&names(key).0, &names(key).1))).into();
+        let (is_serving, heard, tasks) = Default::default();
+        let node = Rc::new(Self { ledger, slots, is_serving, clock, heard, tasks });
+        world.nodes.borrow_mut().insert(id, Rc::clone(&node));
+        node.spawn(async |node| node.ledger.run().await);
+        node.spawn(async |node| node.ledger.host.replicate().await);
+        node.spawn(Self::tick);
+        node.spawn(async |node| {
+            if node.ledger.host.members().leader.is_some() {
+                let _ = open_day::agree(&node.ledger.host, &node.ledger.calendar).await;
+                node.ledger.changed(None);
+                node.ledger.ready().await;
             }
+            node.is_serving.set(true);
+            node.listen().await;
         });
-        let quotas: Vec<_> = world
-            .keys
-            .iter()
-            .map(|key| Arc::new(LocalQuota::new(key.clone(), Arc::clone(&world.limits))))
-            .collect();
-        let mut leases = Leases::default();
-        leases.set_nodes(world.size);
-        quotas.iter().for_each(|quota| leases.add(Arc::clone(quota)));
-        // With these idle keys, every other node keeps reserves.
-        for idle in 0..FEW_KEYS * (id % 2) as usize {
-            leases.add(Arc::new(LocalQuota::new(
-                ApiKeyId::new(format!("idle{idle}")),
-                Arc::clone(&world.limits),
-            )));
-        }
-        let node = Rc::new(Self {
-            id,
-            leases: RefCell::new(leases),
-            quotas,
-            calendar: Calendar::new(clock),
-            clock_error,
-            is_cut_off: Cell::new(false),
-            replica: RefCell::default(),
-            applied: Cell::new(0),
-            numbers: Cell::new(world.random(|random| random.random())),
-            tasks: RefCell::default(),
-            is_gone: Cell::new(false),
-        });
-        node.follow(world);
-        let store = || NodeStore { world: Rc::clone(world), node: Rc::clone(&node) };
-        node.run(world, renew(store()));
-        node.run(world, review(store()));
-        node.run(world, replicate(store()));
-        node.run(world, compare(store()));
-        node.run(world, return_leftovers(store()));
-        node
     }
 
-    /// Runs a task that ends with the node.
-    fn run<T: 'static>(
-        &self,
-        world: &Rc<World>,
-        work: impl Future<Output = T> + 'static,
-    ) -> JoinHandle<T> {
-        let task = world.run(work);
-        let mut tasks = self.tasks.borrow_mut();
-        tasks.retain(|task| !task.is_finished());
-        tasks.push(task.abort_handle());
+    /// Runs a task that ends with the process.
+    pub(super) fn spawn<F: Future + 'static>(
+        self: &Rc<Self>,
+        work: impl FnOnce(Rc<Self>) -> F,
+    ) -> JoinHandle<F::Output> {
+        let task = spawn_local(work(Rc::clone(self)));
+        self.tasks.borrow_mut().push(task.abort_handle());
         task
     }
 
-    /// Ends all tasks at once. Tokens that the node holds are lost.
-    pub(super) fn crash(&self) {
-        self.is_gone.set(true);
-        self.tasks.borrow().iter().for_each(AbortHandle::abort);
+    async fn tick(self: Rc<Self>) {
+        for tick in 1_u32.. {
+            self.ledger.tick();
+            if tick % 4 == 0 {
+                let mut plans = self.ledger.plans_with_leases();
+                plans.sort();
+                plans.iter().for_each(|plan| self.ledger.review(plan));
+            }
+            if tick % 16 == 0 || self.ledger.calendar.is_doubtful() {
+                let _ = open_day::agree(&self.ledger.host, &self.ledger.calendar).await;
+            }
+            sleep(Duration::from_millis(250)).await;
+        }
     }
 
-    /// Takes tokens for requests. Returns how many there were.
-    pub(super) fn spend(&self, key: usize, wanted: u64) -> u64 {
-        let (quota, today) = (&self.quotas[key], self.calendar.open_day());
-        for spent in 0..wanted {
-            match quota.tokens.take(today) {
-                Taken::Token => {}
-                Taken::Low => self.leases.borrow_mut().want(Arc::clone(quota)),
-                Taken::Nothing => {
-                    if !quota.is_exhausted(today) {
-                        self.leases.borrow_mut().want(Arc::clone(quota));
-                    }
-                    return spent;
-                }
+    async fn listen(&self) {
+        let Link { world, applied, changed, .. } = &self.ledger.host;
+        loop {
+            let first = self.heard.replace(applied.get());
+            if first == 0 || world.strikes("reload") {
+                self.ledger.changed(None);
+            } else {
+                let commits = &world.log.borrow()[first..applied.get()];
+                let names = commits.iter().flat_map(|it| &it.1).flatten();
+                names.for_each(|name| self.ledger.changed(Some(name)));
+            }
+            changed.notified().await;
+            world.pause(if world.strikes("lagging listener") { 1000 } else { 3 }).await;
+        }
+    }
+
+    /// Ends the process between a request's count and the journal's write.
+    pub(super) fn kill(&self) {
+        let Link { id, world, applied, .. } = &self.ledger.host;
+        self.request(world.pick(&KEYS[..4]), 1).now_or_never();
+        self.tasks.take().iter().for_each(AbortHandle::abort);
+        world.nodes.borrow_mut().remove(id);
+        let disk = &world.disks.borrow()[id];
+        disk.borrow_mut().applied = applied.get();
+        world.oracle.borrow_mut().losses.extend((!disk.borrow().is_complete).then_some(*id));
+    }
+
+    pub(super) fn stop(self: &Rc<Self>) {
+        self.is_serving.set(false);
+        self.spawn(async |node| {
+            let has_left = node.ledger.close().await;
+            node.ledger.host.world.note(if has_left { "stop" } else { "stop without a majority" });
+            node.kill();
+        });
+    }
+
+    pub(super) fn set_clock(&self) {
+        self.clock.store(self.ledger.host.any_clock(), Relaxed);
+        if self.clock.load(Relaxed) < MAX_ERROR {
+            self.ledger.calendar.suspend(Duration::from_secs(3600));
+        }
+    }
+
+    pub(super) fn flush(self: &Rc<Self>, key: Key, gives_up: bool) {
+        let (plan, key) = names(key);
+        self.spawn(async move |node| node.ledger.flush(&plan, &[key], gives_up).await);
+    }
+
+    /// Sends requests in one turn of the event loop. Their callers leave after `patience`.
+    pub(super) fn burst(
+        self: &Rc<Self>,
+        key: Key,
+        amounts: Vec<u64>,
+        patience: Duration,
+    ) -> JoinHandle<()> {
+        self.spawn(async move |node| {
+            let Link { id, world, .. } = &node.ledger.host;
+            let sum = amounts.iter().sum::<u64>();
+            let mut all =
+                pin!(in_whole_turns(join_all(amounts.iter().map(|it| node.request(key, *it)))));
+            if all.as_mut().now_or_never().is_none() {
+                let add = |change| {
+                    let waiting = &mut world.oracle.borrow_mut().waiting;
+                    let (now, most) = waiting.entry((key, *id)).or_default();
+                    *now = now.saturating_add_signed(change);
+                    *most = *now.max(most);
+                };
+                add(sum.cast_signed());
+                world.note(timeout(patience, all).await.map_or("cancelled wait", |_| "wait"));
+                add(-sum.cast_signed());
+            }
+        })
+    }
+
+    async fn request(&self, key: Key, amount: u64) {
+        let Link { id, world, applied, .. } = &self.ledger.host;
+        let (limits, start) = (&world.plans[key.0], Instant::now());
+        let result = self.ledger.spend(self.slots[&key], amount, limits).await;
+        let is_calm = !world.is_stormy.get() && self.is_serving.get();
+        if result.is_ok() {
+            let view = (*id, (self.heard.get(), applied.get()), self.ledger.calendar.today());
+            let may_exceed =
+                limits.prefers_serving() && world.events.borrow().contains_key("storm");
+            world.oracle.borrow_mut().admit(view, (key, amount), may_exceed);
+            world.note("admitted");
+        } else if is_calm && result != Err(Denied::Quota) {
+            panic!(
+                "undecided without a fault: node {id}, {key:?}, {amount}, {:?}",
+                start.elapsed()
+            );
+        }
+    }
+}
+
+/// Polls requests again until they stop waking themselves. Nothing then happens between a request's
+/// count and its result, so the oracle knows exactly which requests were admitted.
+async fn in_whole_turns<T>(requests: impl Future<Output = T>) -> T {
+    struct Flag(AtomicBool, Waker);
+    impl Wake for Flag {
+        fn wake(self: Arc<Self>) {
+            self.0.store(true, Relaxed);
+            self.1.wake_by_ref();
+        }
+    }
+    let mut requests = pin!(requests);
+    poll_fn(|context| {
+        let flag = Arc::new(Flag(AtomicBool::new(false), context.waker().clone()));
+        loop {
+            let result =
+                requests.as_mut().poll(&mut Context::from_waker(&Arc::clone(&flag).into()));
+            if result.is_ready() || !flag.0.swap(false, Relaxed) {
+                return result;
             }
         }
-        wanted
+    })
+    .await
+}
+
+impl Link {
+    /// A value for [`Node::clock`]. Only learners and a minority of the voters have wrong clocks.
+    fn any_clock(&self) -> u64 {
+        let is_right = (self.world.voters.div_ceil(2)..=self.world.voters).contains(&self.id);
+        if is_right { MAX_ERROR } else { self.world.pick(&[0, 24, 47, 48, 48, 48, 50, 72, 96]) }
     }
 
-    /// Revokes all tokens, as a change of the plan does. The quota stays the same.
-    pub(super) fn change_plan(&self) {
-        self.leases
-            .borrow_mut()
-            .add_pending(self.quotas.iter().filter_map(revoke_tokens).collect());
-    }
-
-    /// Applies everything that the log has.
-    pub(super) fn follow(&self, world: &World) {
-        let log = world.log.borrow();
-        for proposal in &log[self.applied.get()..] {
-            // A proposal that conflicted is in the log too, and changes nothing on any replica.
+    fn apply(&self, count: usize) {
+        for (proposal, _) in self.world.log.borrow()[self.applied.get()..].iter().take(count) {
             let _ = self.replica.borrow_mut().apply(proposal);
-            self.quotas.iter().for_each(|quota| quota.reopen());
-        }
-        self.applied.set(log.len());
-        let open = self.replica.borrow().read(|documents| documents.get(&keys::open_day()));
-        self.calendar.open.set(open.expect("it can be read").map(|open| open.value));
-    }
-}
-
-/// Takes leases, as the plan's actor does.
-async fn renew(store: NodeStore) {
-    loop {
-        sleep(RENEWAL_INTERVAL).await;
-        let node = &store.node;
-        if node.leases.borrow().is_wanting() && node.calendar.is_settled() {
-            let today = node.calendar.open_day();
-            let requests = node.leases.borrow_mut().requests(today);
-            round::renew(&store, &store.world.plan, requests, today).await;
-            node.leases.borrow_mut().renewed();
+            self.applied.set(self.applied.get() + 1);
+            self.changed.notify_one();
         }
     }
-}
 
-/// Returns the leftovers of all earlier processes, even if they were returned before.
-async fn return_leftovers(store: NodeStore) {
-    let mut all = store.world.leftovers.borrow().get(&store.node.id).cloned().unwrap_or_default();
-    all.sort_unstable();
-    while !all.is_empty() && leftovers::record(&store, &all).await.is_err() {
-        sleep(RENEWAL_INTERVAL).await;
-    }
-}
-
-/// Gives back idle tokens, as the plan's actor does.
-async fn review(store: NodeStore) {
-    loop {
-        sleep(REVIEW_INTERVAL).await;
-        let changes = store.node.leases.borrow_mut().review(store.node.calendar.open_day());
-        store.record(changes).await;
-    }
-}
-
-/// Compares clocks and opens days, as the registry does.
-async fn compare(store: NodeStore) {
-    let mut compared: Option<Instant> = None;
-    loop {
-        let calendar = &store.node.calendar;
-        if compared.is_none_or(|last| last.elapsed() >= CLOCK_INTERVAL) || calendar.is_doubtful() {
-            let ahead = open_day::agree(&store, calendar).await;
-            compared = ahead.ok().flatten().map(|_| Instant::now()).or(compared);
-        }
-        sleep(CLOCK_POLL).await;
-    }
-}
-
-/// Applies the log now and then.
-async fn replicate(store: NodeStore) {
-    loop {
-        let pause = store.world.random(|random| random.random_range(1..100));
-        sleep(Duration::from_millis(pause)).await;
-        if !store.node.is_cut_off.get() {
-            store.node.follow(&store.world);
+    async fn replicate(&self) {
+        let world = &self.world;
+        loop {
+            if self.applied.get() == world.log.borrow().len() || !world.has_majority(self.id) {
+                world.appended.notified().await;
+                continue;
+            }
+            let end = world.log.borrow().len();
+            world.pause(if world.strikes("lagging replica") { 1500 } else { 10 }).await;
+            self.apply(end.saturating_sub(self.applied.get()));
         }
     }
-}
 
-impl NodeStore {
-    /// Records these changes, or the unfinished batch if there is one.
-    pub(super) async fn record(&self, changes: Vec<UsageChange>) -> bool {
-        let batch = self.node.leases.borrow_mut().begin_batch(changes, || self.unique_number());
-        let Some(mut batch) = batch else { return false };
-        let is_done = self.write(&mut batch).await;
-        self.node.leases.borrow_mut().end_batch((!is_done).then_some(batch))
-    }
-
-    /// Gives back the tokens of a key that can be spared. Returns whether there were any.
-    async fn give_back(&self, key: &ApiKeyId) -> bool {
-        let is_returning = self.node.leases.borrow_mut().spare(key);
-        let changes = self.node.leases.borrow_mut().take_pending();
-        self.record(changes).await;
-        is_returning
-    }
-
-    /// Shuts the node down: all tokens are given back.
-    pub(super) async fn close(&self) {
-        while !self.node.leases.borrow_mut().close() {
-            sleep(Duration::from_millis(20)).await;
+    /// Sends or receives one message.
+    async fn travel(&self) -> Result<(), Error> {
+        self.world.pause(8).await;
+        if self.world.has_majority(self.id) && !self.world.strikes("lost message") {
+            return Ok(());
         }
-        self.node.crash();
-        let batches = self.node.leases.borrow_mut().last_batches(|| self.unique_number());
-        Ledger { store: self, plan: &self.world.plan }.record_last(batches).await;
-        let take = |quota| leftovers::take(self, &self.world.plan, quota);
-        self.world
-            .leftovers
-            .borrow_mut()
-            .entry(self.node.id)
-            .or_default()
-            .extend(self.node.quotas.iter().flat_map(take));
-    }
-
-    async fn write(&self, batch: &mut Batch) -> bool {
-        Ledger { store: self, plan: &self.world.plan }.record(batch).await
-    }
-
-    async fn pause(&self, most: u64) {
-        let pause = self.world.random(|random| random.random_range(0..most));
-        sleep(Duration::from_millis(pause)).await;
+        self.world.pause(300).await;
+        Err(no_reply())
     }
 }
 
-impl LeaseStore for NodeStore {
+fn no_reply() -> Error {
+    Error::Unknown(Arc::new(std::io::Error::other("simulated")))
+}
+
+impl Host for Link {
     fn node(&self) -> u64 {
-        self.node.id
+        self.id
     }
 
-    fn nodes(&self) -> u64 {
-        self.world.size
+    fn members(&self) -> Members {
+        let (world, applied) = (&self.world, self.applied.get());
+        let rules = world.oracle.borrow().rules(applied, applied)[0].clone();
+        let leader = world.leader.get().filter(|_| world.has_majority(self.id));
+        let all = Some(rules.members).filter(|all| all.contains(&self.id)).unwrap_or_default();
+        let serves = |id| world.is_up(id) && world.node(id).is_some_and(|it| it.is_serving.get());
+        let down =
+            Vec::from_iter(all.iter().copied().filter(|id| leader.is_some() && !serves(*id)));
+        world.oracle.borrow_mut().were_down.extend(&down);
+        Members {
+            all,
+            down,
+            leader,
+            is_voter: self.id <= world.voters,
+            is_mixed: rules.old.is_some(),
+        }
     }
 
-    fn unique_number(&self) -> u64 {
-        let number = self.node.numbers.get();
-        self.node.numbers.set(number.wrapping_add(1));
-        number
+    fn random(&self) -> u64 {
+        self.world.below(u64::MAX)
+    }
+
+    fn delay(&self) -> Duration {
+        Duration::ZERO
     }
 
     fn read<T>(&self, look: impl FnOnce(&Documents<'_>) -> T) -> T {
-        self.node.replica.borrow().read(look)
+        self.replica.borrow().read(look)
     }
 
-    async fn fresh(&self) -> Result<(), turnpike_catalog::Error> {
-        self.pause(10).await;
-        if self.node.is_cut_off.get() {
-            return Err(unavailable());
-        }
-        self.node.follow(&self.world);
-        Ok(())
+    async fn fresh(&self) -> Result<(), Error> {
+        let end = self.world.log.borrow().len();
+        self.travel().await.map(|()| self.apply(end.saturating_sub(self.applied.get())))
     }
 
-    async fn commit(&self, edit: Edit) -> Result<u64, turnpike_catalog::Error> {
-        let proposal = edit.propose()?;
-        self.pause(20).await;
-        match self.world.fate(&self.node) {
-            CommitFate::Committed => {
-                let result = self.world.append(&proposal);
-                self.pause(20).await;
-                if result.is_ok() {
-                    self.node.follow(&self.world);
-                }
-                result
-            }
-            CommitFate::AnswerLost => {
-                let _ = self.world.append(&proposal);
-                self.pause(200).await;
-                Err(unknown())
-            }
-            CommitFate::Late => {
-                let world = Rc::clone(&self.world);
-                let pause = world.random(|random| random.random_range(0..3000));
-                // The commit is on its way, whatever becomes of the node.
-                self.world.run(async move {
-                    sleep(Duration::from_millis(pause)).await;
-                    let _ = world.append(&proposal);
-                });
-                self.pause(200).await;
-                Err(unknown())
-            }
-            CommitFate::Lost => {
-                self.pause(200).await;
-                Err(unknown())
-            }
-            CommitFate::Refused => Err(unavailable()),
+    async fn commit(&self, edit: Edit) -> Result<u64, Error> {
+        self.travel().await?;
+        if self.world.strikes("late commit") {
+            let world = Rc::clone(&self.world);
+            spawn_local(async move { world.pause(3000).map(|()| world.append(edit)).await });
+            return Err(no_reply());
         }
+        let result = self.world.append(edit);
+        self.fresh().await.and(result)
     }
 
-    async fn recall(&self, _: &UsagePlanId, keys: &[&ApiKeyId]) -> bool {
-        if self.node.is_cut_off.get() {
-            return false;
+    async fn send(&self, to: u64, report: &Report) -> bool {
+        let Some(node) = self.travel().await.ok().and(self.world.node(to)) else { return false };
+        let deliver = |delay| {
+            let report = report.clone();
+            node.spawn(async move |node| {
+                node.ledger.host.world.pause(delay).await;
+                node.ledger.receive(report).await;
+            })
+        };
+        if self.world.strikes("repeated report") {
+            deliver(3000);
         }
-        let mut any = false;
-        for other in self.world.others(&self.node) {
-            for key in keys {
-                self.pause(10).await;
-                if other.is_gone.get() {
-                    break;
-                }
-                // The other node does this whatever becomes of the one that asks.
-                let store = NodeStore { world: Rc::clone(&self.world), node: Rc::clone(&other) };
-                let key = (*key).clone();
-                let given_back = other.run(&self.world, async move { store.give_back(&key).await });
-                any |= given_back.await.unwrap_or(false);
-            }
-        }
-        any
+        let reply = deliver(if self.world.strikes("late report") { 3000 } else { 1 });
+        matches!(timeout(Duration::from_secs(1), reply).await, Ok(Ok(())))
+            && self.travel().await.is_ok()
     }
 
+    async fn recall(&self, plan: &UsagePlanId, key: &ApiKeyId) -> bool {
+        let key = KEYS.into_iter().find(|it| names(*it) == (plan.clone(), key.clone()));
+        self.travel().await.is_ok() && self.world.return_tokens(key.expect("a known key"))
+    }
+}
+
+impl Voters for Link {
     async fn ask_clocks(&self, reading: Reading) -> ClockReplies {
-        let mut replies = ClockReplies { members: self.world.size as usize, ..Default::default() };
-        if self.node.is_cut_off.get() {
-            return replies;
-        }
-        for other in self.world.others(&self.node) {
-            self.pause(5).await;
-            let (theirs, day) = (other.calendar.read().now(), other.calendar.vote());
-            replies.answers.push((theirs.cast_signed() - reading.now().cast_signed(), day));
-        }
-        self.pause(5).await;
-        replies
+        let world = &self.world;
+        world.pause(10).await;
+        let asked = (1..=world.voters)
+            .filter(|id| *id != self.id && world.is_up(*id) && world.is_up(self.id));
+        let answers = Vec::from_iter(asked.map(|id| {
+            let ask = |it: Rc<Node>| (it.ledger.calendar.read().now(), it.ledger.calendar.vote());
+            let (time, day) =
+                world.node(id).map_or((world.now().as_nanos() as u64, world.today()), ask);
+            (time.cast_signed() - reading.now().cast_signed(), day)
+        }));
+        ClockReplies { answers, members: world.voters as usize, is_learner: self.id > world.voters }
     }
 }

@@ -1,490 +1,288 @@
-//! The simulated world: the log, the faults, and the requests that passed.
+//! The simulated cluster: its log, its leader, its operators, and a member that runs 0.4.0.
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::RangeInclusive;
-use std::panic::{AssertUnwindSafe, resume_unwind};
 use std::rc::Rc;
-use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::time::Duration;
 
-use futures_util::FutureExt;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
-use time::{Date, Duration};
 use tokio::sync::Notify;
-use tokio::task::{JoinHandle, spawn_local};
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
-use super::node::{Node, NodeStore};
+use super::node::{Disk, Node};
+use super::oracle::{Key, Oracle, Rules, SUNDAY};
 use crate::usage::limits::{Limits, trial_plan};
-use crate::usage::quota::leftovers::Leftover;
-use turnpike_catalog::{Edit, Proposal, TestCatalog, keys};
+use turnpike_catalog::usage::{Account, Terms, date_of};
+use turnpike_catalog::{Edit, Error, Proposal, TestCatalog, keys};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
-use turnpike_model::rest::usage::{Record, Window};
-use turnpike_model::rest::{Quota, QuotaPeriod, UsagePlanKey};
+use turnpike_model::rest::usage::Record;
+use turnpike_model::rest::{Quota, QuotaPeriod, Usage, UsagePlan, UsagePlanKey};
 
-/// The end of a day, a week and a month, as time since 1970.
-const MIDNIGHT: std::time::Duration = std::time::Duration::from_secs(1_793_491_200);
-
-/// The faults of a run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Faults {
-    /// Nodes are restarted, answers get lost, clocks are set.
-    Mild,
-    /// In addition nodes crash and are partitioned, and commits are applied after everybody has
-    /// given them up.
-    Severe,
-}
-
-/// The right time.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Time {
-    began: Instant,
-    begin: std::time::Duration,
-}
-
-impl Time {
-    /// The time since 1970.
-    pub(super) fn now(self) -> std::time::Duration {
-        self.begin + self.began.elapsed()
-    }
-
-    fn today(self) -> u32 {
-        (self.now().as_secs() / 86_400) as u32
-    }
-}
-
-/// What happens to a commit.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum CommitFate {
-    Committed,
-    AnswerLost,
-    Late,
-    Lost,
-    Refused,
-}
-
-/// How often each kind of event has happened.
-#[derive(Debug, Default)]
-pub(super) struct Coverage {
-    let_through: u64,
-    conflicts: u64,
-    unknown: u64,
-    crashes: u64,
-    partitions: u64,
-    clock_steps: u64,
-    wrong_clocks: u64,
-    suspensions: u64,
-    changes: u64,
-    days: u64,
-    shutdowns: u64,
-}
-
-impl Coverage {
-    pub(super) fn add(&mut self, other: &Self) {
-        self.let_through += other.let_through;
-        self.conflicts += other.conflicts;
-        self.unknown += other.unknown;
-        self.crashes += other.crashes;
-        self.partitions += other.partitions;
-        self.clock_steps += other.clock_steps;
-        self.wrong_clocks += other.wrong_clocks;
-        self.suspensions += other.suspensions;
-        self.changes += other.changes;
-        self.days += other.days;
-        self.shutdowns += other.shutdowns;
-    }
-
-    /// Whether every kind of event has happened.
-    pub(super) fn is_all(&self) -> bool {
-        let events = [
-            self.let_through,
-            self.conflicts,
-            self.unknown,
-            self.crashes,
-            self.partitions,
-            self.shutdowns,
-        ];
-        let times =
-            [self.clock_steps, self.wrong_clocks, self.suspensions, self.changes, self.days];
-        events.iter().chain(&times).all(|count| *count > 0)
-    }
-}
+/// The keys that reach their limits, in two plans that change.
+pub(super) const BUSY: [Key; 3] = [(0, 0), (0, 1), (1, 0)];
+/// The keys of a plan that never changes. One stays far from its limit, and one makes no requests.
+pub(super) const FAR: Key = (2, 0);
+pub(super) const IDLE: Key = (2, 1);
+pub(super) const KEYS: [Key; 5] = [BUSY[0], BUSY[1], BUSY[2], FAR, IDLE];
+pub(super) const LARGE_QUOTA: u64 = 1_000_000;
 
 pub(super) struct World {
     random: RefCell<StdRng>,
-    pub(super) time: Time,
-    /// Nodes whose clocks may be wrong: a minority, which may include the leader.
-    faulty_clocks: RangeInclusive<u64>,
-    pub(super) faults: Faults,
-    pub(super) size: u64,
-    pub(super) plan: UsagePlanId,
-    pub(super) keys: Vec<ApiKeyId>,
-    pub(super) limits: Arc<Limits>,
-    /// All proposals in their order, including those that conflicted.
-    pub(super) log: RefCell<Vec<Proposal>>,
-    /// The file of each node.
-    pub(super) leftovers: RefCell<BTreeMap<u64, Vec<Leftover>>>,
-    catalog: RefCell<TestCatalog>,
-    nodes: RefCell<Vec<Option<Rc<Node>>>>,
-    /// Nodes that are shutting down.
-    ending: RefCell<BTreeSet<u64>>,
-    /// Requests that passed, by key and day.
-    spent: RefCell<BTreeMap<(usize, u32), u64>>,
-    /// Number of leases that may be lost: those of nodes that crashed, and those that were
-    /// committed after the node had given them up.
-    losses: Cell<u64>,
-    coverage: RefCell<Coverage>,
-    /// Notified when a task has panicked.
-    task_failed: Notify,
+    /// The start of the run, also as time since 1970.
+    pub(super) start: (Instant, Duration),
+    /// The nodes up to this ID vote.
+    pub(super) voters: u64,
+    pub(super) plans: [Limits; 3],
+    /// Whether messages and commits can be lost, late or repeated.
+    pub(super) is_stormy: Cell<bool>,
+    pub(super) leader: Cell<Option<u64>>,
+    pub(super) cut_off: RefCell<BTreeSet<u64>>,
+    pub(super) nodes: RefCell<BTreeMap<u64, Rc<Node>>>,
+    pub(super) disks: RefCell<BTreeMap<u64, Rc<RefCell<Disk>>>>,
+    /// The commits, each with the names of its documents.
+    pub(super) log: RefCell<Vec<(Proposal, Option<Vec<String>>)>>,
+    pub(super) appended: Notify,
+    pub(super) catalog: RefCell<TestCatalog>,
+    pub(super) oracle: RefCell<Oracle>,
+    /// The unspent tokens of the member that runs 0.4.0, with their day.
+    tokens: RefCell<BTreeMap<Key, (u32, u64)>>,
+    pub(super) events: RefCell<BTreeMap<&'static str, u64>>,
+}
+
+pub(super) fn names((plan, key): Key) -> (UsagePlanId, ApiKeyId) {
+    (UsagePlanId::new(format!("plan{plan}")), ApiKeyId::new(format!("key{key}")))
+}
+
+pub(super) fn quota((limit, period): (u64, QuotaPeriod)) -> Quota {
+    Quota { limit, offset: 0, period, since: 0 }
 }
 
 impl World {
-    pub(super) fn new(seed: u64) -> Rc<Self> {
-        let mut random = StdRng::seed_from_u64(seed);
-        let faults = if random.random_bool(0.4) { Faults::Mild } else { Faults::Severe };
-        let size: u64 = if random.random_bool(0.5) { 3 } else { 5 };
-        let period =
-            [QuotaPeriod::Day, QuotaPeriod::Week, QuotaPeriod::Month][random.random_range(0..3)];
-        let limit = [0, 1, 7, 100, 500, 3000][random.random_range(0..6)];
-        let quota = Quota { limit, offset: 0, period, since: 0 };
-        let plan = trial_plan(quota);
-        let keys = (0..random.random_range(1..=3))
-            .map(|number| ApiKeyId::new(format!("key{number}")))
-            .collect();
-        let before = std::time::Duration::from_millis(random.random_range(1..40_000));
-        let time = Time { began: Instant::now(), begin: MIDNIGHT - before };
-        // Any nodes, but the same ones throughout a run.
-        let first = random.random_range(1..=size.div_ceil(2) + 1);
-        let world = Rc::new(Self {
-            random: RefCell::new(random),
-            time,
-            faulty_clocks: first..=first + (size - 1) / 2 - 1,
-            faults,
-            size,
-            plan: plan.id.clone(),
-            keys,
-            limits: Arc::new(Limits::new(plan.clone())),
-            log: RefCell::default(),
-            leftovers: RefCell::default(),
-            catalog: RefCell::default(),
-            nodes: RefCell::default(),
-            ending: RefCell::default(),
-            spent: RefCell::default(),
-            losses: Cell::new(0),
-            coverage: RefCell::default(),
-            task_failed: Notify::new(),
+    /// Creates the plans, shortly before the end of a month or of the day after it.
+    pub(super) fn new(seed: u64, is_mixed: bool) -> Rc<Self> {
+        let (mut random, large) = (StdRng::seed_from_u64(seed), (LARGE_QUOTA, QuotaPeriod::Month));
+        let midnight = Duration::from_secs(86_400) * (SUNDAY + u32::from(random.random_bool(0.4)));
+        let plans = [0, 1, 2].map(|number| {
+            let mut plan = UsagePlan { id: names((number, 0)).0, ..trial_plan(quota(large)) };
+            if number == 1 && random.random_bool(0.3) {
+                plan.tags.insert("availability".into(), "prefer-serving".into());
+            }
+            Limits::new(plan)
         });
-        let join = |edit: Edit, key: &ApiKeyId| {
-            edit.create(&keys::usage_plan_key(&plan.id, key), &UsagePlanKey { key: key.clone() })
-        };
-        let result = (world.keys.iter().fold(Edit::new(), join))
-            .create(&keys::usage_plan(&plan.id), &plan)
-            .propose()
-            .and_then(|edit| world.append(&edit));
-        result.expect("the plan is created");
-        let nodes: Vec<_> = (1..=size).map(|id| Some(world.start(id))).collect();
-        *world.nodes.borrow_mut() = nodes;
+        let world = Rc::new(Self {
+            start: (
+                Instant::now(),
+                midnight - Duration::from_millis(random.random_range(1..15_000)),
+            ),
+            voters: [1, 3, 3, 3, 5][random.random_range(usize::from(is_mixed)..5)],
+            random: RefCell::new(random),
+            plans,
+            is_stormy: Cell::new(false),
+            leader: Cell::new(Some(1)),
+            cut_off: RefCell::default(),
+            nodes: RefCell::default(),
+            disks: RefCell::default(),
+            log: RefCell::default(),
+            appended: Notify::new(),
+            catalog: RefCell::default(),
+            oracle: RefCell::default(),
+            tokens: RefCell::default(),
+            events: RefCell::default(),
+        });
+        let quotas = [world.any_quota(), world.any_quota(), Some(large)];
+        let (members, old) = (Vec::from_iter(1..=world.voters), is_mixed.then_some(world.voters));
+        world.oracle.borrow_mut().history.push(Rules { quotas, members, old, ..Rules::default() });
+        let edits = KEYS.into_iter().map(|it| {
+            let ((id, key), plan) = (names(it), world.plan(it.0, quotas[it.0]));
+            let edit = Edit::new().put(&keys::usage_plan(&id), &plan);
+            edit.put(&keys::usage_plan_key(&id, &key), &UsagePlanKey { key })
+        });
+        world.decide(edits.collect(), |_| {});
         world
     }
 
-    /// Runs a task in the background. If a check fails in it, the run fails.
-    pub(super) fn run<T: 'static>(
-        self: &Rc<Self>,
-        work: impl Future<Output = T> + 'static,
-    ) -> JoinHandle<T> {
-        let world = Rc::clone(self);
-        spawn_local(async move {
-            AssertUnwindSafe(work).catch_unwind().await.unwrap_or_else(|failed| {
-                world.task_failed.notify_one();
-                resume_unwind(failed)
-            })
-        })
+    pub(super) fn below(&self, end: u64) -> u64 {
+        self.random.borrow_mut().random_range(0..end)
     }
 
-    /// Waits until a task has panicked.
-    pub(super) async fn task_failed(&self) {
-        self.task_failed.notified().await;
+    pub(super) fn pick<T: Clone>(&self, all: &[T]) -> T {
+        all[self.below(all.len() as u64) as usize].clone()
     }
 
-    pub(super) fn random<T>(&self, throw: impl FnOnce(&mut StdRng) -> T) -> T {
-        throw(&mut self.random.borrow_mut())
+    pub(super) fn note(&self, event: &'static str) {
+        *self.events.borrow_mut().entry(event).or_default() += 1;
     }
 
-    pub(super) fn coverage(&self) -> Coverage {
-        let let_through = self.spent.borrow().values().sum();
-        let midnights = u64::from(self.time.now() > MIDNIGHT && self.is_right());
-        Coverage { let_through, days: midnights, ..self.coverage.take() }
+    /// Decides whether a fault of the network happens.
+    pub(super) fn strikes(&self, fault: &'static str) -> bool {
+        (self.is_stormy.get() && self.below(30) == 0).then(|| self.note(fault)).is_some()
     }
 
-    /// Appends a proposal to the log and applies it.
-    pub(super) fn append(&self, proposal: &Proposal) -> Result<u64, turnpike_catalog::Error> {
-        let before = self.used();
-        let result = self.catalog.borrow_mut().apply(proposal);
-        self.log.borrow_mut().push(proposal.clone());
-        for ((key, day), used) in self.used() {
-            let more = used - before.get(&(key, day)).copied().unwrap_or_default().min(used);
-            assert!(
-                more == 0 || Some(day) == self.open_day(),
-                "a lease of day {day}, {:?} is open",
-                self.open_day()
-            );
+    pub(super) async fn pause(&self, most_millis: u64) {
+        sleep(Duration::from_millis(1 + self.below(most_millis))).await;
+    }
+
+    /// The right time, since 1970.
+    pub(super) fn now(&self) -> Duration {
+        self.start.1 + self.start.0.elapsed()
+    }
+
+    pub(super) fn today(&self) -> u32 {
+        (self.now().as_secs() / 86_400) as u32
+    }
+
+    pub(super) fn rules(&self) -> Rules {
+        self.oracle.borrow().history.last().expect("the first rules").clone()
+    }
+
+    pub(super) fn node(&self, id: u64) -> Option<Rc<Node>> {
+        self.nodes.borrow().get(&id).cloned()
+    }
+
+    pub(super) fn serving(&self) -> Vec<Rc<Node>> {
+        self.nodes.borrow().values().filter(|node| node.is_serving.get()).cloned().collect()
+    }
+
+    pub(super) fn is_up(&self, id: u64) -> bool {
+        !self.cut_off.borrow().contains(&id)
+            && (self.node(id).is_some() || self.rules().old == Some(id))
+    }
+
+    pub(super) fn has_majority(&self, id: u64) -> bool {
+        self.leader.get().is_some_and(|leader| self.is_up(leader) && self.is_up(id))
+    }
+
+    /// Replaces a leader that is down, and deposes one without a majority.
+    pub(super) fn elect(&self) {
+        let up = Vec::from_iter((1..=self.voters).filter(|id| self.is_up(*id)));
+        let leader = self.leader.get().filter(|it| up.contains(it) && !self.strikes("election"));
+        let has_majority = up.len() as u64 > self.voters / 2;
+        self.leader.set(has_majority.then(|| leader.unwrap_or_else(|| self.pick(&up))));
+        self.appended.notify_waiters();
+    }
+
+    /// Commits an edit, and checks the bills that it changes.
+    pub(super) fn append(&self, edit: Edit) -> Result<u64, Error> {
+        let (changed, proposal) = (Vec::from_iter(edit.keys().map(str::to_owned)), edit.propose()?);
+        let result = self.catalog.borrow_mut().apply(&proposal);
+        self.note(if result.is_ok() { "commit" } else { "conflict" });
+        for key in KEYS {
+            let prefix = format!("usage/plan{}/key{}/2", key.0, key.1);
+            if changed.iter().any(|name| name.starts_with(&prefix)) {
+                self.oracle.borrow().check_bill(key, &self.bill(key));
+            }
         }
-        if result.is_err() {
-            self.coverage.borrow_mut().conflicts += 1;
+        let opens_day = result.is_ok() && changed == [keys::open_day().as_str()];
+        self.log.borrow_mut().push((proposal, result.is_ok().then_some(changed)));
+        if opens_day {
+            let day = self.catalog.borrow().read(|it| it.get(&keys::open_day()))?.expect("a day");
+            assert!(day.value.day <= self.today(), "a day was opened early");
+            self.amend(|rules| rules.day = day.value.day);
         }
-        self.check();
+        self.appended.notify_waiters();
         result
     }
 
-    /// Decides what happens to a commit of this node.
-    pub(super) fn fate(&self, node: &Node) -> CommitFate {
-        let dice = self.random(|random| random.random_range(0..100));
-        let fate = match (node.is_cut_off.get(), self.faults, dice) {
-            (true, _, 0..50) => CommitFate::Refused,
-            (true, ..) => CommitFate::Lost,
-            (false, _, 0..4) => CommitFate::AnswerLost,
-            (false, Faults::Severe, 4..8) => CommitFate::Late,
-            (false, Faults::Severe, 8..12) => CommitFate::Lost,
-            (false, Faults::Severe, 12..14) => CommitFate::Refused,
-            (false, ..) => CommitFate::Committed,
-        };
-        if matches!(fate, CommitFate::AnswerLost | CommitFate::Late | CommitFate::Lost) {
-            self.coverage.borrow_mut().unknown += 1;
+    /// Commits an operator's change.
+    pub(super) fn decide(&self, edit: Edit, change: impl FnOnce(&mut Rules)) {
+        self.append(edit).expect("no conflict");
+        self.amend(change);
+    }
+
+    fn amend(&self, change: impl FnOnce(&mut Rules)) {
+        let mut rules = Rules { since: self.log.borrow().len(), ..self.rules() };
+        change(&mut rules);
+        self.oracle.borrow_mut().history.push(rules);
+        KEYS.into_iter().for_each(|key| _ = self.return_tokens(key));
+    }
+
+    fn usage(&self, key: Key, day: u32) -> (keys::Key<Usage>, Usage) {
+        let (plan, key) = names(key);
+        let name = keys::usage(&plan, &key, date_of(day));
+        let found = self.catalog.borrow().read(|it| it.get(&name)).expect("readable usage");
+        (name, found.map(|it| it.value).unwrap_or_default())
+    }
+
+    /// The recorded amounts by day, without the unspent tokens of 0.4.0.
+    pub(super) fn bill(&self, key: Key) -> BTreeMap<u32, u64> {
+        let mut bill = BTreeMap::from_iter([SUNDAY - 31, SUNDAY].into_iter().flat_map(|first| {
+            let days = self.usage(key, first).1.days.into_iter();
+            days.map(move |(day, it)| (first + u32::from(day) - 1, it.used))
+        }));
+        if let Some((day, tokens)) = self.tokens.borrow().get(&key) {
+            *bill.entry(*day).or_default() -= tokens;
         }
-        if matches!(fate, CommitFate::Late) {
-            self.losses.set(self.losses.get() + 1);
-        }
-        fate
+        bill
     }
 
-    fn live(&self) -> Vec<Rc<Node>> {
-        self.nodes.borrow().iter().flatten().cloned().collect()
+    fn any_quota(&self) -> Option<(u64, QuotaPeriod)> {
+        let period = self.pick(&[QuotaPeriod::Day, QuotaPeriod::Week, QuotaPeriod::Month]);
+        (self.below(8) > 0)
+            .then(|| (self.pick(&[0, 7, 100, 200, 300, 500, 800, 1500, 5000]), period))
     }
 
-    /// The nodes that this one can reach.
-    pub(super) fn others(&self, node: &Node) -> Vec<Rc<Node>> {
-        self.live()
-            .into_iter()
-            .filter(|other| other.id != node.id && !other.is_cut_off.get())
-            .collect()
+    fn plan(&self, number: usize, terms: Option<(u64, QuotaPeriod)>) -> UsagePlan {
+        UsagePlan { quota: terms.map(quota), ..self.plans[number].plan.clone() }
     }
 
-    /// Starts a node, with a clock that may be wrong.
-    fn start(self: &Rc<Self>, id: u64) -> Rc<Node> {
-        let is_wrong =
-            self.faulty_clocks.contains(&id) && self.random(|random| random.random_bool(0.5));
-        let clock_error = if is_wrong { self.clock_error() } else { 0 };
-        self.coverage.borrow_mut().wrong_clocks += u64::from(clock_error != 0);
-        Node::start(self, id, clock_error)
-    }
-
-    /// A random error of a clock, in seconds: some hours or some days.
-    fn clock_error(&self) -> i64 {
-        self.random(|random| {
-            random.random_range(-2..=2) * if random.random_bool(0.5) { 3600 } else { 86_400 }
-        })
-    }
-
-    /// The day whose quotas are open.
-    fn open_day(&self) -> Option<u32> {
-        let open = self.catalog.borrow().read(|documents| documents.get(&keys::open_day()));
-        open.expect("it can be read").map(|open| open.value.day)
-    }
-
-    /// Recorded usage of all days that a clock may say.
-    fn used(&self) -> BTreeMap<(usize, u32), u64> {
-        let today = self.time.today();
-        let mut all = BTreeMap::new();
-        for key in 0..self.keys.len() {
-            let window = Window { first: date(today - 3), last: date(today + 3) };
-            let record = self.record(key, window);
-            all.extend((today - 3..=today + 3).map(|day| ((key, day), record.day(date(day)).used)));
-        }
-        all
-    }
-
-    /// Whether the open day is the right one. For a moment after midnight it is not.
-    pub(super) fn is_right(&self) -> bool {
-        self.open_day() == Some(self.time.today())
-    }
-
-    /// Sends requests to one node.
-    pub(super) fn demand(self: &Rc<Self>) {
-        let nodes = self.live();
-        if nodes.is_empty() {
-            return;
-        }
-        let (at, key, wanted) = self.random(|random| {
-            (
-                random.random_range(0..nodes.len()),
-                random.random_range(0..self.keys.len()),
-                random.random_range(0..40),
-            )
+    /// Changes a plan's quota, often to little more than a key has used.
+    pub(super) fn change_plan(&self, key: Key) {
+        let near = self.oracle.borrow().total(key) + self.below(40);
+        let terms = self.any_quota().map(|(limit, period)| (self.pick(&[limit, near]), period));
+        let plan = self.plan(key.0, terms);
+        self.decide(Edit::new().put(&keys::usage_plan(&plan.id), &plan), |it| {
+            it.quotas[key.0] = terms
         });
-        self.spend(&nodes[at], key, wanted);
     }
 
-    /// Sends requests to all nodes.
-    pub(super) fn demand_all(self: &Rc<Self>) {
-        for node in self.live() {
-            (0..self.keys.len()).for_each(|key| self.spend(&node, key, 50));
-        }
-    }
-
-    fn spend(&self, node: &Node, key: usize, wanted: u64) {
-        let spent = node.spend(key, wanted);
-        if spent > 0 {
-            *self.spent.borrow_mut().entry((key, node.calendar.open_day())).or_default() += spent;
-        }
-    }
-
-    /// Injects a random fault, or none.
-    pub(super) fn inject_fault(self: &Rc<Self>) {
-        let (at, dice) = self.random(|random| {
-            (random.random_range(0..self.size as usize), random.random_range(0..200))
+    /// Adds to a key's quota or takes from it, as `UpdateUsage` does.
+    pub(super) fn grant(&self, key: Key) {
+        let (rules, amount) = (self.rules(), self.below(200).cast_signed() - 60);
+        let edit = self.catalog.borrow().read(|documents| {
+            let terms = Terms::read(documents, &self.plan(key.0, rules.quotas[key.0]), &[])?;
+            let mut account = Account::read(documents, &terms, &names(key).1)?;
+            account.forgive_losses(documents, &terms)?;
+            account.day_mut(documents, rules.day)?.granted += amount;
+            Ok::<_, Error>(account.save(Edit::new()))
         });
-        let node = self.nodes.borrow()[at].clone();
-        let is_severe = self.faults == Faults::Severe;
-        match (node, dice) {
-            (Some(node), 0..3) if is_severe => {
-                node.crash();
-                self.coverage.borrow_mut().crashes += 1;
-                self.losses.set(self.losses.get() + 1);
-                self.nodes.borrow_mut()[at] = None;
-            }
-            (Some(node), 3..7) if is_severe => {
-                self.coverage.borrow_mut().partitions += 1;
-                node.is_cut_off.set(!node.is_cut_off.get());
-            }
-            (Some(node), 7..10) => {
-                self.coverage.borrow_mut().shutdowns += 1;
-                // A node that is cut off can't give back its tokens.
-                self.losses.set(self.losses.get() + u64::from(node.is_cut_off.get()));
-                self.nodes.borrow_mut()[at] = None;
-                let store = NodeStore { world: Rc::clone(self), node };
-                let world = Rc::clone(self);
-                // A node's next process starts when the one before has ended.
-                self.ending.borrow_mut().insert(store.node.id);
-                self.run(async move {
-                    store.close().await;
-                    world.ending.borrow_mut().remove(&store.node.id);
-                });
-            }
-            (Some(node), 10..20) if self.faulty_clocks.contains(&node.id) => {
-                self.coverage.borrow_mut().clock_steps += 1;
-                node.clock_error.store(self.clock_error(), Ordering::Relaxed);
-            }
-            (Some(node), 20..23) if self.faulty_clocks.contains(&node.id) => {
-                self.coverage.borrow_mut().suspensions += 1;
-                node.calendar.suspend(std::time::Duration::from_secs(3600));
-            }
-            (Some(node), 23..28) => {
-                self.coverage.borrow_mut().changes += 1;
-                node.change_plan();
-            }
-            (None, 0..40) if !self.ending.borrow().contains(&(at as u64 + 1)) => {
-                let node = self.start(at as u64 + 1);
-                self.nodes.borrow_mut()[at] = Some(node);
-            }
-            _ => {}
-        }
+        self.decide(edit.expect("readable usage"), |it| it.grants.push((key, rules.day, amount)));
+        let Oracle { forgiven, losses, .. } = &mut *self.oracle.borrow_mut();
+        forgiven.extend(losses.iter().map(|node| (key, *node)));
     }
 
-    /// Starts all nodes that are down, and ends partitions.
-    pub(super) async fn heal(self: &Rc<Self>) {
-        while !self.ending.borrow().is_empty() {
-            tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+    /// Sends requests to the member that runs 0.4.0. It adds its leases to `used`, and knows no claims.
+    pub(super) fn request_of_old(&self, id: u64, key: Key, wanted: u64) {
+        let Rules { day, quotas, .. } = self.rules();
+        let Some(quota) = quotas[key.0].map(quota) else { return };
+        self.return_tokens(key);
+        let record =
+            Record::new([SUNDAY - 31, SUNDAY].map(|it| (date_of(it), self.usage(key, it).1)));
+        let lease = quota.remaining(&record, date_of(day)).min(wanted + quota.limit / 100);
+        if lease == 0 {
+            return self.serving().iter().for_each(|node| node.flush(key, true));
         }
-        for at in 0..self.size as usize {
-            let node = self.nodes.borrow()[at].clone();
-            let node = node.unwrap_or_else(|| self.start(at as u64 + 1));
-            node.is_cut_off.set(false);
-            self.nodes.borrow_mut()[at] = Some(node);
-        }
-    }
-
-    /// Whether all nodes have found all quotas used up.
-    pub(super) fn is_used_up(&self) -> bool {
-        self.live().iter().all(|node| {
-            let today = node.calendar.open_day();
-            node.quotas
-                .iter()
-                .all(|quota| quota.is_exhausted(today) && quota.tokens.unspent().1 == 0)
-        })
-    }
-
-    pub(super) async fn end_all(self: &Rc<Self>) {
-        for node in self.nodes.take().into_iter().flatten() {
-            NodeStore { world: Rc::clone(self), node }.close().await;
-        }
-    }
-
-    /// Checks that every request that passed and every token that is held is recorded, and that no
-    /// more is recorded than the quota allows.
-    pub(super) fn check(&self) {
-        let quota = self.limits.plan.quota.expect("the plan has a quota");
-        assert!(
-            self.open_day().is_none_or(|day| day <= self.time.today()),
-            "a day was opened early"
+        let (index, may_exceed) = (self.log.borrow().len(), self.plans[key.0].prefers_serving());
+        self.oracle.borrow_mut().admit(
+            (id, (index, index), day),
+            (key, wanted.min(lease)),
+            may_exceed,
         );
-        for ((key, day), spent) in self.spent.borrow().iter() {
-            let window = quota.period.window(date(*day));
-            let record = self.record(*key, window);
-            let used = record.day(date(*day)).used;
-            let live = self.live();
-            let held = live
-                .iter()
-                .map(|node| node.quotas[*key].tokens.unspent())
-                .filter(|(of, _)| of == day);
-            let held: u64 = held.map(|(_, held)| held).sum();
-            assert!(
-                spent + held <= used,
-                "day {day}: {spent} let through, {held} held, {used} recorded"
-            );
-            let all: u64 = window.days().map(|day| record.day(day).used).sum();
-            assert!(all <= quota.limit, "{all} of {} are recorded", quota.limit);
-        }
+        self.tokens.borrow_mut().insert(key, (day, lease.saturating_sub(wanted)));
+        self.change_used(key, day, |used| used + lease);
+        self.note("lease of 0.4.0");
     }
 
-    /// The number of tokens that were neither spent nor given back, and the maximum that may be.
-    pub(super) fn lost(&self) -> (u64, u64) {
-        let quota = self.limits.plan.quota.expect("the plan has a quota");
-        let spent = self.spent.borrow();
-        let last = spent.keys().map(|(_, day)| *day).max().unwrap_or_default();
-        let window = quota.period.window(date(last));
-        let mut lost = 0;
-        for key in 0..self.keys.len() {
-            let of = |((of, day), count): (&(usize, u32), &u64)| {
-                (*of == key && window.contains(date(*day))).then_some(*count)
-            };
-            lost += quota.limit - spent.iter().filter_map(of).sum::<u64>();
-        }
-        let lease = (quota.limit / 100).max(1);
-        (lost, self.losses.get() * lease * self.keys.len() as u64)
+    /// Returns the unspent tokens of 0.4.0 to the quota, and says whether there were any.
+    pub(super) fn return_tokens(&self, key: Key) -> bool {
+        let tokens = self.tokens.borrow_mut().remove(&key).filter(|it| it.1 > 0);
+        tokens.map(|(day, tokens)| self.change_used(key, day, |used| used - tokens)).is_some()
     }
 
-    /// Recorded usage of a key.
-    fn record(&self, key: usize, window: Window) -> Record {
-        let catalog = self.catalog.borrow();
-        let month = |first| {
-            let found = catalog
-                .read(|documents| documents.get(&keys::usage(&self.plan, &self.keys[key], first)));
-            found.expect("usage can be read").map(|found| (first, found.value))
-        };
-        Record::new(window.months().filter_map(month))
+    fn change_used(&self, key: Key, day: u32, change: impl FnOnce(u64) -> u64) {
+        let (name, mut usage) = self.usage(key, day);
+        let used = &mut usage.days.entry(date_of(day).day()).or_default().used;
+        *used = change(*used);
+        self.append(Edit::new().put(&name, &usage)).expect("no conflict");
     }
-}
-
-fn date(day: u32) -> Date {
-    time::macros::date!(1970 - 01 - 01) + Duration::days(day.into())
-}
-
-pub(super) fn unavailable() -> turnpike_catalog::Error {
-    turnpike_catalog::Error::Unavailable(Arc::new(std::io::Error::other("simulated")))
-}
-
-pub(super) fn unknown() -> turnpike_catalog::Error {
-    turnpike_catalog::Error::Unknown(Arc::new(std::io::Error::other("simulated")))
 }
