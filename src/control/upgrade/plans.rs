@@ -1,4 +1,4 @@
-//! Finds the usage plans whose rate limits a cluster applies differently.
+//! Finds the usage plans whose limits a cluster applies differently.
 
 use std::io;
 
@@ -13,9 +13,20 @@ const RATES: Rule<'_> = Rule::notice(
     "If a backend cannot take that, lower the limits. To let the other nodes use a silent voter's \
      share, give the plan the tag availability=prefer-serving, which also relaxes its quota.",
 );
+const QUOTAS: Rule<'_> = Rule::notice(
+    "withheld-quota",
+    "While a node is down after a crash, 1% of each key's quota in these plans is withheld. After a \
+     lost disk or a power cut, that lasts until the period ends. The remaining quota in the RateLimit \
+     header omits the latest requests of other nodes.",
+    "Start the node again, or set the remaining requests with UpdateUsage.",
+);
 
 pub(crate) fn check(inventory: &Inventory, findings: &mut Findings) -> io::Result<()> {
     for plan in inventory.list(&keys::usage_plans())? {
+        // One percent of a smaller quota is less than a request.
+        if plan.quota.is_some_and(|quota| quota.limit >= 100) {
+            findings.add(QUOTAS, Subject::new("usage plan", &plan.id), []);
+        }
         let of_methods = plan.api_stages.iter().flat_map(|stage| stage.throttle.values());
         if of_methods.chain(&plan.throttle).any(|throttle| throttle.rate_limit > Some(0.0)) {
             findings.add(RATES, Subject::new("usage plan", &plan.id), []);

@@ -9,7 +9,7 @@ import pytest
 
 from conftest import BINARY, eventually, nodes
 from links import distant_nodes
-from plans import ask, keyed_api, make_key, make_plan
+from plans import ask, day, keyed_api, make_key, make_plan
 from releases import PREVIOUS, needs_previous
 
 
@@ -94,7 +94,7 @@ def test_nodes_of_two_releases_share_the_buckets_of_keys(tmp_path):
     with nodes(tmp_path, 2, lambda _: {"binary": next(binaries)}) as (old, new):
         client, (api, _) = old.client(), keyed_api(old)
         plan = make_plan(client, api, throttle={"rateLimit": 1, "burstLimit": 10})
-        make_plan(client, api)
+        _, metered = (make_plan(client, api, quota=day(limit)) for limit in (99, 100))
         urls = [node.url(api, "prod", "/pets") for node in (new, old)]
         # Each node owns the buckets of about half of the keys.
         for value in [make_key(client, plan)[1] for _ in range(20)]:
@@ -105,5 +105,5 @@ def test_nodes_of_two_releases_share_the_buckets_of_keys(tmp_path):
         assert waits(new, plan) > 0, "near the limit, requests ask the owner"
 
         found = json.loads(old.command("upgrade", "check", "--output", "json").stdout)["findings"]
-        (finding,) = [it for it in found if it["check"] == "plan-rates"]
-        assert [it["id"] for it in finding["subjects"]] == [plan]
+        named = {it["check"]: [one["id"] for one in it["subjects"]] for it in found}
+        assert (named["plan-rates"], named["withheld-quota"]) == ([plan], [metered])
