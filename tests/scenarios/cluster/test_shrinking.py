@@ -124,8 +124,8 @@ def test_rejections_without_a_majority_are_not_blamed_on_callers(tmp_path):
     with nodes(tmp_path, 3) as (alone, *others):
         client, (api, url) = alone.client(), keyed_api(alone)
         limits = {
-            "unavailable": {"throttle": {"rateLimit": 1000, "burstLimit": 1000}},
-            "undecided": {"quota": day(1_000_000)},
+            "unavailable": {"throttle": {"rateLimit": 0.01, "burstLimit": 1}},
+            "undecided": {"quota": day(100)},
             "throttled": {"throttle": {"rateLimit": 0, "burstLimit": 0}},
         }
         plans = {name: make_plan(client, api, **limit) for name, limit in limits.items()}
