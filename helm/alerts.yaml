@@ -124,7 +124,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "Nodes in {{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.job }} cannot acquire quota leases and are rejecting requests that have a quota"
+          summary: "Nodes in {{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.job }} cannot report usage, and reject keys that have used their allowance"
           runbook: docs/alerts.md#turnpikequotaleasesstarve
           runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikequotaleasesstarve'
       - alert: TurnpikeClusterRejectsCallers
