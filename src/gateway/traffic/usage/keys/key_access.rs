@@ -192,7 +192,8 @@ impl KeyAccess {
         match &result {
             Ok(()) => limits.metrics.allowed(),
             Err(Denied::Quota) => limits.metrics.refused(),
-            Err(Denied::Gone) => {}
+            // The ledger can see the change before the registry does.
+            Err(Denied::Gone) => self.revoke(),
             Err(Denied::Unknown) => limits.metrics.undecided(),
         }
         result
