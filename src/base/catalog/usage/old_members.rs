@@ -106,17 +106,6 @@ impl Catalog {
         self.fresh().await
     }
 
-    /// Registers `resume`, which lets this node lease a key's quota again after it has returned it.
-    pub fn on_resume_request(
-        &self,
-        resume: impl Fn(UsagePlanId, ApiKeyId) + Send + Sync + 'static,
-    ) {
-        self.cluster.receive(move |_, Resume(AskReturn { plan, key })| {
-            resume(UsagePlanId::new(plan), ApiKeyId::new(key));
-            std::future::ready(())
-        });
-    }
-
     /// Lets `members` lease a key's quota again after [`Catalog::reclaim_leases_of`].
     pub fn resume_leases(&self, members: Vec<NodeId>, plan: &UsagePlanId, key: &ApiKeyId) {
         let message = Resume(AskReturn { plan: plan.to_string(), key: key.to_string() });
