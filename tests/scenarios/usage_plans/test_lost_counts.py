@@ -80,17 +80,22 @@ def test_a_lost_disk_costs_only_the_latest_counts(voter, tmp_path):
 
 
 def test_learners_that_are_lost_repeatedly_leave_an_idle_customer_its_quota(voter, tmp_path):
-    customers = Customers(voter, keyed_api(voter)[0], 2, quota=day(1000))
-    busy, idle = customers.keys
+    api, _ = keyed_api(voter)
+    # Two plans get their final quota only after the losses.
+    plans = [Customers(voter, api, 2, quota=day(it)) for it in (QUOTA, 10 * QUOTA, 10**6)]
     for number in range(100, 108):
         node = Node(tmp_path, number, join=voter.address("cluster"))
         try:
-            assert customers.ask(node.start("--ephemeral").wait_ready(), busy).status == 200
+            node.start("--ephemeral").wait_ready()
+            assert [it.ask(node, it.keys[0]).status for it in plans] == [200] * 3
         finally:
             node.kill()
         voter.command("cluster", "remove", node.number).check_returncode()
-    assert customers.billed() <= customers.served
-    assert 970 <= customers.use_up(voter, idle) <= 1000
+    for customers in plans:
+        assert customers.billed() <= customers.served
+        customers.set_quota(QUOTA)
+    usable = [it.use_up(voter, it.keys[1]) for it in plans]
+    assert all(QUOTA * 0.97 <= it <= QUOTA for it in usable), usable
 
 
 def test_requests_are_served_on_a_full_disk_and_billed_later(tmp_path):

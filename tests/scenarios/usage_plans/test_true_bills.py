@@ -131,6 +131,14 @@ def test_a_node_without_a_majority_serves_at_once_and_keeps_its_counts(cluster, 
     assert strict.use_up(cluster[0], key) == QUOTA
 
 
+def test_an_idle_node_that_restarts_without_a_majority_keeps_its_allowances(cluster, api):
+    customers = Customers(cluster[0], api, 3, quota=day(QUOTA)).wait_for_allowances(cluster)
+    for node in cluster[:2]:
+        node.kill()
+    assert cluster[2].stop() == 0
+    assert customers.call(cluster[2].start().wait_ready()) == {200: 3}
+
+
 def test_prefer_serving_exceeds_its_allowance_without_waiting_for_each_key(cluster, api):
     alone = cluster[2]
     customers = Customers(alone, api, 20, quota=day(100), tags=PREFER_SERVING)
