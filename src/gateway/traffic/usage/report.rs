@@ -10,6 +10,8 @@ use turnpike_model::id::{ApiKeyId, UsagePlanId};
 
 /// Maximum number of lines in a report.
 pub(crate) const MAX_LINES: usize = 2000;
+/// The seat under which the receipt is kept for the latest report that has given up a seat.
+pub(crate) const DEPARTED: SeatId = 0;
 
 /// Amounts by day since 1970.
 pub(crate) type Counts = SmallVec<[(u32, u64); 1]>;
@@ -26,6 +28,9 @@ pub(crate) struct Report {
     pub(crate) id: ReportId,
     /// The report that this one must follow directly. A first report has none, and no lines.
     pub(crate) previous: Option<ReportId>,
+    /// The [`last_departure`] that the node knew. A first report expires with the next one, because a
+    /// late copy could otherwise bring back a seat that has left, and then repeat the seat's counts.
+    pub(crate) departure: Option<u64>,
     pub(crate) node: u64,
     pub(crate) is_voter: bool,
     /// See [`Seat::day`].
@@ -80,13 +85,23 @@ impl Report {
     pub(crate) fn is_next(&self, documents: &Documents<'_>) -> bool {
         match self.previous {
             Some(previous) => previous.receipt(documents).is_some(),
-            None => !documents.exists(&keys::receipt::<Receipt>(self.id.seat)),
+            None => self.is_unseated(documents) && self.departure == last_departure(documents),
         }
+    }
+
+    /// Whether this is a first report whose seat has no receipt.
+    pub(crate) fn is_unseated(&self, documents: &Documents<'_>) -> bool {
+        self.previous.is_none() && !documents.exists(&keys::receipt::<Receipt>(self.id.seat))
     }
 
     pub(crate) fn seat(&self) -> Seat {
         Seat { node: self.node, is_voter: self.is_voter, day: self.day, lost: None }
     }
+}
+
+/// The commit in which a node has last given up a seat.
+pub(crate) fn last_departure(documents: &Documents<'_>) -> Option<u64> {
+    documents.pick(&keys::receipt::<Receipt>(DEPARTED)).map(|found| found.revision())
 }
 
 /// The sum of amounts by day.

@@ -12,7 +12,7 @@ use tokio::sync::{Notify, oneshot};
 
 use super::claims::Renewal;
 use crate::usage::host::{Host, Members};
-use crate::usage::report::{Line, MAX_LINES, Report, total};
+use crate::usage::report::{DEPARTED, Line, MAX_LINES, Report, total};
 use turnpike_catalog::usage::{Account, Allowances, Lease, Receipt, SeatId, Seats, Terms};
 use turnpike_catalog::{Documents, Edit, Error, Stored, keys};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
@@ -260,10 +260,12 @@ fn with_receipt(
 ) -> Result<Edit, Error> {
     let (name, former) = (keys::receipt(report.id.seat), keys::receipt(former));
     let receipt = Receipt { report: report.id.number, is_declined, is_busy: report.is_busy };
+    let depart =
+        |edit: Edit, found| edit.delete(&former, &found).put(&keys::receipt(DEPARTED), &receipt);
     Ok(match documents.get(&former)? {
-        Some(found) if report.is_last => edit.delete(&former, &found),
+        Some(found) if report.is_last => depart(edit, found),
         Some(found) if name.as_str() != former.as_str() => {
-            edit.delete(&former, &found).create(&name, &receipt)
+            depart(edit, found).create(&name, &receipt)
         }
         found => edit.upsert(&name, found.as_ref(), &receipt),
     })

@@ -152,7 +152,11 @@ fn disturb(world: &Rc<World>, id: u64, kind: u64) -> Option<&'static str> {
         6..=8 if disk.is_none() => ("upgrade", world.decide(Edit::new(), |it| it.old = None)),
         6..=8 => ("kill", node?.kill()),
         9 | 10 => ("signal", node.filter(|it| it.is_serving.get())?.stop()),
-        11..=13 => ("partition", _ = world.cut_off.borrow_mut().insert(id)),
+        11 => (
+            "repeated reports",
+            _ = world.node(world.leader.get()?)?.receive(disk?.borrow().sent.clone()),
+        ),
+        12 | 13 => ("partition", _ = world.cut_off.borrow_mut().insert(id)),
         14 => ("full disk", disk?.borrow_mut().is_full = true),
         15..=18 if id > world.voters && world.below(2) == 0 => ("removal", remove(world, id)),
         15..=18 => {

@@ -44,6 +44,8 @@ pub(super) struct Disk {
     pub(super) is_full: bool,
     /// Number of commits that the replica has.
     pub(super) applied: usize,
+    /// The reports that the node has sent, which the network can repeat at any time.
+    pub(super) sent: Vec<Report>,
 }
 
 impl Journal for Rc<RefCell<Disk>> {
@@ -179,6 +181,16 @@ impl Node {
             node.ledger.host.world.note(if has_left { "stop" } else { "stop without a majority" });
             node.kill();
         });
+    }
+
+    pub(super) fn receive(self: &Rc<Self>, reports: Vec<Report>) -> JoinHandle<()> {
+        self.spawn(async |node| {
+            let world = &node.ledger.host.world;
+            world.pause(if world.strikes("late report") { 3000 } else { 1 }).await;
+            for report in reports {
+                node.ledger.receive(report).await;
+            }
+        })
     }
 
     pub(super) fn set_clock(&self) {
@@ -359,17 +371,8 @@ impl Host for Link {
 
     async fn send(&self, to: u64, report: &Report) -> bool {
         let Some(node) = self.travel().await.ok().and(self.world.node(to)) else { return false };
-        let deliver = |delay| {
-            let report = report.clone();
-            node.spawn(async move |node| {
-                node.ledger.host.world.pause(delay).await;
-                node.ledger.receive(report).await;
-            })
-        };
-        if self.world.strikes("repeated report") {
-            deliver(3000);
-        }
-        let reply = deliver(if self.world.strikes("late report") { 3000 } else { 1 });
+        self.world.disks.borrow()[&self.id].borrow_mut().sent.push(report.clone());
+        let reply = node.receive(vec![report.clone()]);
         matches!(timeout(Duration::from_secs(1), reply).await, Ok(Ok(())))
             && self.travel().await.is_ok()
     }

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use super::{Book, Pending, Slot, Ticket};
 use crate::usage::host::has_plans;
 use crate::usage::quota::claims;
-use crate::usage::report::{Line, MAX_LINES, Need, Report, ReportId, total};
+use crate::usage::report::{Line, MAX_LINES, Need, Report, ReportId, last_departure, total};
 use turnpike_catalog::usage::SeatId;
 use turnpike_catalog::{Documents, keys};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
@@ -107,6 +107,7 @@ impl Book {
         let mut report = Report {
             id: ReportId { seat: self.seat, number },
             previous: self.last,
+            departure: last_departure(documents),
             node: self.node,
             is_voter: self.members.is_voter,
             day: day.max(seat.map_or(0, |seat| seat.day)),
@@ -292,15 +293,16 @@ impl Book {
 
     /// Takes a new seat if the pending report can never be recorded. The documents must be fresh.
     ///
-    /// Either the report has given up the seat, or the journal lacks reports that the cluster has.
+    /// The report has given up the seat, or is an expired first report. Otherwise, the journal lacks
+    /// reports that the cluster has.
     pub(crate) fn check_pending(&mut self, documents: &Documents<'_>, seat: SeatId) {
         let Some(pending) = self.pending.as_mut().filter(|it| !it.report.is_next(documents)) else {
             return;
         };
-        let is_last = pending.report.is_last;
+        let is_expected = pending.report.is_last || pending.report.is_unseated(documents);
         pending.is_recovered = true;
         self.settle(true);
-        if !is_last {
+        if !is_expected {
             tracing::warn!(
                 "the usage journal is older than the cluster's records; dropping its counts"
             );
