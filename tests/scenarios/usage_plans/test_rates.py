@@ -70,6 +70,7 @@ def test_occasional_callers_wait_neither_for_distant_nodes_nor_for_a_majority(tm
         limit = {"rateLimit": 5, "burstLimit": 10}
         plan = make_plan(client, api, throttle=limit, stage_throttle={"/toys/GET": limit})
         values = [make_key(client, plan)[1] for _ in range(12)]
+        _, greedy = make_key(client, make_plan(client, api, throttle=limit))
 
         def statuses(values):
             paths = ("/pets", "/toys")
@@ -80,12 +81,13 @@ def test_occasional_callers_wait_neither_for_distant_nodes_nor_for_a_majority(tm
             node.process.send_signal(signal.SIGSTOP)
         assert statuses(values[6:]) == {200}
         eventually(lambda: [it["state"] for it in first.status()["members"]].count("silent") == 2)
-        # The node's share, a third of the rate, takes 12 seconds to allow this many requests.
+        eventually(lambda: ask(url("/pets"), greedy).status == 429, pause=0.01)
+        # The node's share, a third of the rate, takes 12 seconds to allow 20 requests.
         began, passed = time.monotonic(), collections.Counter()
-        call = lambda: passed.update([ask(url("/pets"), values[0]).status])
-        eventually(lambda: call() or passed[200] >= 30, within=60, pause=0.1)
-        assert passed[200] <= 10 + 3 + (time.monotonic() - began) * 5 / 3 * 1.05
-        assert statuses(values[1:]) == {200} and waits(first, plan) == 0
+        call = lambda: passed.update([ask(url("/pets"), greedy).status])
+        eventually(lambda: call() or passed[200] >= 20, within=60, pause=0.1)
+        assert passed[200] <= 3 + (time.monotonic() - began) * 5 / 3 * 1.05
+        assert statuses(values) == {200} and waits(first, plan) == 0
 
 
 @needs_previous
