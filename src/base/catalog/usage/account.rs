@@ -162,10 +162,7 @@ impl Account {
             Entry::Occupied(entry) => entry.into_mut(),
             Entry::Vacant(entry) => entry.insert(Draft::read(documents, &name(date))?),
         };
-        if draft.found().is_none()
-            && !draft.is_changed
-            && documents.count(&keys::usage_of(&self.plan, &self.key)) > 0
-        {
+        if draft.found().is_none() && !draft.is_changed {
             let earlier =
                 std::iter::successors(Some(month(date)), |it| it.previous_day().map(month));
             let old = earlier.take(13).skip(KEPT_MONTHS + 1);

@@ -178,8 +178,7 @@ impl Catalog {
     /// Delays reports for an edit that keeps conflicting with them. `attempt` is the duration of the
     /// last try. Over a slow link, an edit of a busy key's usage would otherwise never commit.
     pub async fn pause_reports(&self, attempt: Duration) {
-        let (leader, pause) =
-            (self.cluster.metrics().leader, AskPause((2 * attempt).min(MAX_PAUSE)));
+        let (leader, pause) = (self.cluster.leader(), AskPause((2 * attempt).min(MAX_PAUSE)));
         self.cluster.ask_each(leader.as_slice(), &pause, REPORT_TIMEOUT).await;
     }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use time::Date;
 use turnpike_cluster::NodeId;
 
-use super::seats::{Allowances, SeatId, Seats};
+use super::seats::{Allowances, Seat, SeatId, Seats};
 use crate::{Documents, Error, keys};
 use turnpike_model::id::UsagePlanId;
 use turnpike_model::rest::usage::{Window, date};
@@ -13,8 +13,8 @@ use turnpike_model::rest::{QuotaPeriod, UsagePlan};
 
 /// A quota divided by this number is the largest allowance, and thus what one lost seat withholds.
 pub const ALLOWANCE_DIVISOR: u64 = 100;
-/// A seat that is down cannot follow a lowered quota. If its allowance exceeds the quota divided by this
-/// number, it counts as an allowance of the new quota. Otherwise, it could block all keys.
+/// A seat that is down cannot follow a lowered quota. If its allowance reaches the quota divided by this
+/// number, such allowances are scaled to the new quota. Otherwise, they could block all keys.
 const OUTDATED_DIVISOR: u64 = 10;
 const SECONDS_OF_DAY: i64 = 86_400;
 
@@ -69,12 +69,18 @@ impl Terms {
         let limit = plan.quota.map(|quota| quota.allowance(period));
         let (first_day, last_day) = (day_of(period.first), day_of(period.last));
         let (mut shares, mut sums) = (BTreeMap::new(), (0, 0));
-        for (id, seat) in seats.0.iter().filter(|(_, seat)| seat.last_day() >= first_day) {
-            let is_lost = seat.lost.is_some();
-            let is_down = is_lost || down.contains(&seat.node);
-            let allowance = match (allowances.0.get(id).copied().unwrap_or(0), limit) {
-                (amount, Some(limit)) if is_down && amount > limit / OUTDATED_DIVISOR => {
-                    limit / ALLOWANCE_DIVISOR
+        let current = seats.0.iter().filter(|(_, seat)| seat.last_day() >= first_day);
+        let recorded = |id| allowances.0.get(id).copied().unwrap_or(0);
+        let is_down = |seat: &Seat| seat.lost.is_some() || down.contains(&seat.node);
+        let largest = current.clone().filter(|it| is_down(it.1)).map(|it| recorded(it.0)).max();
+        let outdated = largest.zip(limit).filter(|(it, limit)| *it >= limit / OUTDATED_DIVISOR);
+        for (id, seat) in current {
+            let (is_lost, is_down) = (seat.lost.is_some(), is_down(seat));
+            let allowance = match (recorded(id), outdated) {
+                (amount, Some((largest, limit)))
+                    if is_down && amount > limit / ALLOWANCE_DIVISOR =>
+                {
+                    limit / ALLOWANCE_DIVISOR / (largest / amount)
                 }
                 (amount, _) => amount,
             };
