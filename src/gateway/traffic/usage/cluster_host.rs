@@ -1,9 +1,9 @@
 //! Quotas in the real cluster.
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use turnpike_cluster::{MemberState, Message, NodeId, RosterEntry};
 
@@ -30,8 +30,8 @@ pub(crate) type ClusterLedger = Ledger<ClusterHost, JournalFile>;
 pub(crate) struct ClusterHost {
     pub(crate) catalog: Catalog,
     pub(crate) limiter: RateLimiter,
-    /// See [`Members::is_mixed`].
-    is_mixed: AtomicBool,
+    /// The last result of [`Host::members`].
+    members: Mutex<Members>,
 }
 
 /// Asks a node to give up its tokens of a key, in the terms of 0.4.0. The reply says whether it had any.
@@ -58,7 +58,7 @@ impl ClusterHost {
         Self {
             limiter: RateLimiter::new(catalog.cluster()),
             catalog,
-            is_mixed: AtomicBool::new(true),
+            members: Mutex::new(Members { is_mixed: true, ..Members::default() }),
         }
     }
 }
@@ -70,25 +70,26 @@ impl Host for ClusterHost {
 
     fn members(&self) -> Members {
         let (roster, leader) = (self.catalog.cluster().roster(), self.catalog.cluster().leader());
+        let mut known = self.members.lock();
         // Every joining member has an assumed release for a moment, which must not end all allowances.
-        let was_mixed = self.is_mixed.load(Ordering::Relaxed);
+        let was_mixed = known.is_mixed;
         let is_old = |it: &RosterEntry| {
             !Feature::USAGE_REPORTS.is_known_to(it) && (was_mixed || !it.is_release_assumed)
         };
-        let is_mixed = roster.members().iter().any(is_old);
-        self.is_mixed.store(is_mixed, Ordering::Relaxed);
+        let has_majority = leader.is_some() && roster.has_majority();
         let down =
             roster.members().iter().filter(|it| it.state != MemberState::Serving || is_old(it));
-        Members {
+        *known = Members {
             all: roster.members().iter().map(|member| member.id).collect(),
             down: down
-                .filter(|_| leader.is_some() && roster.has_majority())
                 .map(|it| it.id)
+                .filter(|it| has_majority || known.down.contains(it))
                 .collect(),
             leader,
             is_voter: roster.get(self.node()).is_some_and(|own| own.is_voter),
-            is_mixed,
-        }
+            is_mixed: roster.members().iter().any(is_old),
+        };
+        known.clone()
     }
 
     fn random(&self) -> u64 {

@@ -13,8 +13,8 @@ use turnpike_model::id::{ApiKeyId, UsagePlanId};
 pub(crate) struct Members {
     /// All members. Empty while this node joins or leaves.
     pub(crate) all: Vec<NodeId>,
-    /// The members that will not report. Empty without a leader, because this node may be the one
-    /// that is cut off.
+    /// The members that will not report. None is added without a majority, because this node may be
+    /// the one that is cut off.
     pub(crate) down: Vec<NodeId>,
     /// The leader, if it has a majority.
     pub(crate) leader: Option<NodeId>,

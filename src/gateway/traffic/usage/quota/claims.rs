@@ -8,8 +8,9 @@ use turnpike_catalog::usage::{ALLOWANCE_DIVISOR, SeatId, Seats, Terms};
 const FULL_MEMBERS: usize = 50;
 /// Number of voters' seats that can be lost in a period before the voters' allowances shrink.
 const SPARE_VOTERS: u64 = 3;
-/// A lease covers this many times the reported amount, plus [`MIN_SPARE`].
+/// A lease covers this many times the reported amount.
 const GROWTH: u64 = 4;
+/// The least that a lease has to spare while no node has allowances.
 const MIN_SPARE: u64 = 16;
 
 /// The allowance that a node should have.
@@ -22,7 +23,7 @@ pub(super) fn allowance(terms: &Terms, seats: &Seats, own: SeatId, members: &Mem
         return 0;
     }
     // If the plan gets a quota, the other nodes have to wait for this node's counts.
-    let Some(limit) = terms.limit else { return u64::MAX };
+    let limit = terms.limit.unwrap_or(u64::MAX);
     let peers = seats.0.iter().filter(|(id, seat)| {
         **id != own && seat.is_voter == members.is_voter && terms.allowance(**id) > 0
     });
@@ -78,12 +79,20 @@ impl Renewal {
         {
             return None;
         }
-        let spare = counted.saturating_mul(GROWTH).saturating_add(MIN_SPARE);
+        // An occasional caller gets nothing to spare, because each lost node would withhold it.
+        let spare = counted.saturating_add(need.wanted).saturating_sub(1).saturating_mul(GROWTH);
         let spare = if is_frugal { 0 } else { spare.min(available / (2 * self.nodes.max(1))) };
         let amount = need.wanted.saturating_add(spare).min(most.max(need.wanted)).min(available);
         let amount = kept.max(if amount < need.least { 0 } else { amount });
         (amount > 0 || allowance > 0).then_some(amount)
     }
+}
+
+/// The amount by which a lease exceeds what is `needed`, while a member runs a release before 0.5.0.
+pub(super) fn spare_beside_old_nodes(limit: u64, needed: u64, room: u64, members: &Members) -> u64 {
+    let share = room / (2 * members.all.len().max(1) as u64);
+    let most = (limit / ALLOWANCE_DIVISOR).saturating_sub(1);
+    needed.saturating_mul(GROWTH).max(MIN_SPARE).min(most).min(share)
 }
 
 /// Whether a lease can become an allowance again. The margin keeps it from changing back and forth.
@@ -106,7 +115,7 @@ mod tests {
             ("the last requests", (100, Some(0)), (0, 2), (5, Some(0)), Some(2)),
             ("given up", (100, None), (1, 99), (0, Some(0)), Some(0)),
             ("a lowered quota", (100, None), (1, 0), (0, None), None),
-            ("no allowance", (0, None), (0, 5000), (1, Some(0)), Some(17)),
+            ("no allowance", (0, None), (0, 5000), (1, Some(0)), Some(1)),
             ("no allowance, and busy", (0, Some(50)), (40, 5000), (0, None), Some(100)),
             ("no allowance, and idle", (0, Some(50)), (0, 5000), (0, Some(0)), None),
         ] {

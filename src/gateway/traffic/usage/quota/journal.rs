@@ -21,6 +21,8 @@ const CLOSED: &str = "closed";
 const INCOMPLETE: &str = "incomplete";
 /// Number of bytes that a file may grow by before a snapshot replaces it, if that is no larger.
 const MAX_GROWTH: u64 = 2 << 20;
+/// Further space that is reserved for the counts while the disk is full, in bytes.
+const RESERVE: u64 = 2 << 20;
 
 /// Where a book's entries go. The simulation has its own implementation.
 pub(crate) trait Journal {
@@ -80,6 +82,8 @@ impl JournalFile {
     }
 
     fn replace(&mut self) -> io::Result<()> {
+        // After a failure, the snapshot is appended. Doing that often would use up the reserve.
+        self.max_length = self.length + MAX_GROWTH;
         let temporary = self.path.with_extension("new");
         let file = OpenOptions::new()
             .create(true)
@@ -92,9 +96,11 @@ impl JournalFile {
             .and_then(|()| file.write_all_at(&self.frame, HEAD as u64))
             .and_then(|()| fs::rename(&temporary, &self.path))
             .inspect_err(|_| drop(fs::remove_file(&temporary)))?;
-        // The reserved space takes the counts while the disk is full. Not all file systems support it.
-        let _ = fallocate(self.file.insert(file), FallocateFlags::KEEP_SIZE, length, MAX_GROWTH);
-        (self.length, self.max_length) = (length, length + MAX_GROWTH.max(4 * length));
+        let growth = MAX_GROWTH.max(4 * length);
+        // Not all file systems can reserve space.
+        let _ =
+            fallocate(self.file.insert(file), FallocateFlags::KEEP_SIZE, length, growth + RESERVE);
+        (self.length, self.max_length) = (length, length + growth);
         Ok(())
     }
 

@@ -46,6 +46,8 @@ pub(super) struct Book {
     pub(super) members: Members,
     /// Whether the node is stopping, and admits nothing.
     pub(super) is_closed: bool,
+    /// Whether it also gives up its seat.
+    is_leaving: bool,
     tallies: Slab<Tally>,
     plans: HashMap<UsagePlanId, PlanState>,
     waiting: BTreeMap<Slot, Waiting>,
@@ -69,7 +71,7 @@ pub(super) struct Book {
     urgent_through: Ticket,
     last: Option<ReportId>,
     pending: Option<Pending>,
-    /// Number of reports that this process has settled.
+    /// Number of reports and leases whose outcome this process has seen.
     pub(super) settled: u64,
     /// When the queue last had keys, unless a report has said that the node is idle.
     busy: Option<Instant>,
@@ -145,7 +147,18 @@ struct Waiting {
     amounts: Vec<u64>,
     sum: u64,
     has_asked: bool,
-    changed: Arc<Notify>,
+    /// Whether the requests have failed to enlarge the lease themselves.
+    needs_report: bool,
+    room: Arc<WaitingRoom>,
+}
+
+/// What the requests that wait for one key share.
+#[derive(Default)]
+pub(super) struct WaitingRoom {
+    /// Signals a change of the permit.
+    pub(super) changed: Notify,
+    /// Held by the request that acts for all of them.
+    pub(super) turn: tokio::sync::Mutex<()>,
 }
 
 /// The report whose receipt has not been seen.
@@ -262,13 +275,13 @@ impl Book {
         self.signals.urgent.notify_one();
     }
 
-    /// Adds a waiting request. Returns the signal for changes of its permit, or `None` if too many wait.
-    pub(super) fn join(&mut self, slot: Slot, amount: u64) -> Option<Arc<Notify>> {
+    /// Adds a waiting request, unless too many wait.
+    pub(super) fn join(&mut self, slot: Slot, amount: u64) -> Option<Arc<WaitingRoom>> {
         let waiting = Some(self.waiting.entry(slot).or_default())
             .filter(|it| it.amounts.len() < MAX_WAITING)?;
         waiting.amounts.push(amount);
         waiting.sum = waiting.sum.saturating_add(amount);
-        Some(Arc::clone(&waiting.changed))
+        Some(Arc::clone(&waiting.room))
     }
 
     /// Removes a waiting request. Returns whether it was the last one.

@@ -72,9 +72,9 @@ impl Book {
         self.pending.is_none() && self.unchecked.as_ref().is_some_and(BTreeSet::is_empty)
     }
 
-    /// Admits nothing more. The next reports give up all leases, and then the seat.
-    pub(crate) fn close(&mut self) {
-        self.is_closed = true;
+    /// Has the next reports give up all leases, and then the seat.
+    pub(crate) fn leave_seat(&mut self) {
+        self.is_leaving = true;
         let leased =
             BTreeSet::from_iter(self.plans.values().flat_map(|it| it.leased.keys().copied()));
         for slot in leased {
@@ -128,7 +128,7 @@ impl Book {
         if report.lines.is_empty() {
             self.dequeue(std::mem::take(&mut tickets));
         }
-        report.is_last = self.is_closed && self.queue.is_empty() && self.last.is_some();
+        report.is_last = self.is_leaving && self.queue.is_empty() && self.last.is_some();
         let needs_seat = !self.queue.is_empty()
             || !self.is_closed && (self.last.is_some() || has_plans(documents));
         if !(report.lines.is_empty() && report.allowances.is_empty())
@@ -186,6 +186,7 @@ impl Book {
             let Some(least) = waiting.amounts.iter().min().copied() else { continue };
             let is_open = permit.claim == 0 && permit.scarce.is_some_and(|free| free < least);
             if waiting.sum > permit.headroom
+                && self.asks_in_report(slot)
                 && permit.obtainable >= Some(least)
                 && (is_regular || !is_open || !waiting.has_asked)
             {
@@ -196,7 +197,7 @@ impl Book {
         chosen.extend(self.urgent.iter().take(room - chosen.len()));
         // An urgent report takes a short queue along, which saves the next regular one.
         let is_regular = is_regular || !chosen.is_empty() && self.queue.len() <= REGULAR_LINES / 5;
-        if self.is_closed {
+        if self.is_leaving {
             self.urgent_through = self.last_ticket;
         } else if is_regular {
             let now = Instant::now();
@@ -210,11 +211,16 @@ impl Book {
         chosen
     }
 
+    fn asks_in_report(&self, slot: Slot) -> bool {
+        self.waiting.get(&slot).is_some_and(|it| it.needs_report || !self.members.is_mixed)
+    }
+
     /// A key's line, if it has anything to say.
     fn line(&mut self, documents: &Documents<'_>, slot: Slot) -> Option<Line> {
         let (permit, plan) = (self.refresh(documents, slot), self.tallies[slot].plan.clone());
         let allowance =
             self.terms(documents, &plan).ok().flatten().map_or(0, |it| self.allowance(&it));
+        let asks = self.asks_in_report(slot);
         let mut need = Need { allowance, ..Need::default() };
         let tally = &mut self.tallies[slot];
         if let Some(waiting) = self.waiting.get_mut(&slot) {
@@ -222,9 +228,9 @@ impl Book {
             need.least = waiting.amounts.iter().min().copied().unwrap_or(0);
         }
         if tally.gives_up
-            || self.is_closed
+            || self.is_leaving && permit.claim != allowance
             || permit.scarce.is_some()
-            || need.wanted > permit.headroom
+            || asks && need.wanted > permit.headroom
         {
             let usable = if permit.headroom < need.least { 0 } else { permit.headroom };
             need.keeps = Some(usable.min(need.wanted));

@@ -3,15 +3,14 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use tokio::sync::Notify;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use super::Ledger;
 use crate::usage::host::Host;
 use crate::usage::limits::Limits;
-use crate::usage::quota::book::Slot;
+use crate::usage::quota::book::{Slot, WaitingRoom};
 use crate::usage::quota::journal::Journal;
-use turnpike_catalog::keys;
+use turnpike_catalog::{Error, keys};
 
 /// Maximum time that a request waits for quota that may be left, on a local network.
 const WAIT: Duration = Duration::from_secs(2);
@@ -20,6 +19,8 @@ const WAIT_COMMITS: u32 = 8;
 /// Maximum number of times that a wait restarts because reports were settled meanwhile. They show that
 /// the cluster is available, so a rejection would be wrong.
 const MAX_EXTENSIONS: u32 = 3;
+/// Time that a thread waits for another one's write of the journal, and the interval of later attempts.
+const JOURNAL_WAIT: Duration = Duration::from_millis(10);
 
 /// Why a request could not be counted against a quota.
 #[derive(Debug, PartialEq)]
@@ -39,6 +40,8 @@ enum Verdict {
     Final(Admitted),
     /// A report has to renew or enlarge this node's claim.
     Wait,
+    /// The same beside nodes before 0.5.0, where the request can do that itself.
+    Lease,
     /// Nothing is left, unless nodes before 0.5.0 return tokens.
     Recall,
 }
@@ -74,10 +77,19 @@ impl<H: Host, J: Journal> Ledger<H, J> {
         };
         // The first request to continue writes for all of this turn.
         turnpike_http::end_of_turn().await;
-        if self.written.load(Ordering::Acquire) <= writes {
-            self.write_journal();
+        while self.written.load(Ordering::Acquire) <= writes && !self.try_write_journal() {
+            Box::pin(sleep(JOURNAL_WAIT)).await;
         }
         Ok(())
+    }
+
+    /// Returns `false` if another thread's write hangs. This thread's other requests can then continue.
+    fn try_write_journal(&self) -> bool {
+        let within =
+            if self.is_stalled.load(Ordering::Relaxed) { Duration::ZERO } else { JOURNAL_WAIT };
+        let journal = self.journal.try_lock_for(within);
+        self.is_stalled.store(journal.is_none(), Ordering::Relaxed);
+        journal.map(|mut journal| self.write_to(&mut journal)).is_some()
     }
 
     /// The rest of a key's quota, without what other nodes have yet to report.
@@ -96,14 +108,13 @@ impl<H: Host, J: Journal> Request<'_, H, J> {
         }
         let (ledger, serves_anyway) = (self.ledger, self.limits.prefers_serving());
         let may_wait = !(serves_anyway && ledger.is_cut_off());
-        let changed = may_wait.then(|| ledger.book.lock().join(self.slot, self.amount)).flatten();
-        if let Some(changed) = changed {
+        let room = may_wait.then(|| ledger.book.lock().join(self.slot, self.amount)).flatten();
+        if let Some(room) = room {
             self.is_waiting = true;
             self.limits.metrics.waited();
             for _ in 0..=MAX_EXTENSIONS {
                 let settled = ledger.book.lock().settled;
-                match timeout(WAIT + WAIT_COMMITS * ledger.host.delay(), self.wait(&changed)).await
-                {
+                match timeout(WAIT + WAIT_COMMITS * ledger.host.delay(), self.wait(&room)).await {
                     Ok(result) => return result,
                     Err(_) if ledger.book.lock().settled == settled => break,
                     Err(_) => {}
@@ -112,26 +123,45 @@ impl<H: Host, J: Journal> Request<'_, H, J> {
         }
         match self.judge(true) {
             Verdict::Final(result) => result,
-            Verdict::Wait | Verdict::Recall => Err(Denied::Unknown),
+            Verdict::Wait | Verdict::Lease | Verdict::Recall => Err(Denied::Unknown),
         }
     }
 
-    async fn wait(&mut self, changed: &Notify) -> Admitted {
+    async fn wait(&mut self, room: &WaitingRoom) -> Admitted {
         let (ledger, mut turn) = (self.ledger, None);
         loop {
-            let changed = changed.notified();
-            match (self.judge(false), turn.take()) {
+            let changed = room.changed.notified();
+            let has_progressed = match (self.judge(false), turn.take()) {
                 (Verdict::Final(result), _) => return result,
-                (Verdict::Wait, turn) => {
-                    drop(turn);
-                    ledger.signals.urgent.notify_one();
-                    changed.await;
+                (Verdict::Wait, _) => false,
+                (Verdict::Lease, Some(_turn)) => self.lease().await,
+                (Verdict::Recall, Some(_turn)) => self.recall().await,
+                (_, None) => {
+                    turn = Some(room.turn.lock().await);
+                    true
                 }
-                (Verdict::Recall, None) => turn = ledger.recalls.acquire().await.ok(),
-                (Verdict::Recall, Some(_turn)) if self.recall().await => {}
-                (Verdict::Recall, Some(_)) => changed.await,
+            };
+            if !has_progressed {
+                ledger.signals.urgent.notify_one();
+                changed.await;
             }
         }
+    }
+
+    /// Enlarges the key's lease in a commit of its own. A report with many keys would keep conflicting
+    /// with the leases of nodes before 0.5.0. Returns `false` if a report is needed after all.
+    async fn lease(&self) -> bool {
+        let Self { ledger, slot, .. } = *self;
+        let edit = ledger.with_book(|book, documents| book.larger_lease(documents, slot));
+        let is_available = match edit {
+            None => false,
+            Some(edit) => match ledger.host.commit(edit).await {
+                Err(Error::Conflict { .. }) => ledger.host.fresh().await.is_ok(),
+                result => result.is_ok(),
+            },
+        };
+        ledger.book.lock().end_lease(slot, is_available);
+        is_available
     }
 
     /// Has nodes before 0.5.0 return tokens, or confirms that they have none. Returns `false` without a
@@ -176,7 +206,7 @@ impl<H: Host, J: Journal> Request<'_, H, J> {
                 return Verdict::Final(Ok(book.writes));
             }
             if permit.obtainable.is_none_or(|obtainable| obtainable >= amount) {
-                return Verdict::Wait;
+                return if book.members.is_mixed { Verdict::Lease } else { Verdict::Wait };
             }
             if !permit.is_confirmed && book.members.is_mixed {
                 return Verdict::Recall;

@@ -5,11 +5,11 @@
 mod admission;
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::sync::{OwnedMutexGuard, Semaphore};
+use tokio::sync::OwnedMutexGuard;
 use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 
 use super::book::{Book, Signals, Slot};
@@ -34,8 +34,6 @@ const RETRY_DELAY: Duration = Duration::from_millis(100);
 const CUT_OFF_AFTER: Duration = Duration::from_secs(2);
 /// Time that a start or a stop waits for each of its reports, and for all of them.
 const REPORT_TIMEOUTS: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(20));
-/// Maximum number of concurrent recalls from nodes before 0.5.0.
-const MAX_RECALLS: usize = 64;
 
 /// Counts the requests of all plans on one node.
 pub(crate) struct Ledger<H, J> {
@@ -47,8 +45,9 @@ pub(crate) struct Ledger<H, J> {
     journal: Mutex<Option<(J, Vec<u8>)>>,
     /// Number of the book's writes that are complete.
     written: AtomicU64,
+    /// Whether the last wait for the journal has timed out.
+    is_stalled: AtomicBool,
     bookkeeper: Bookkeeper,
-    recalls: Semaphore,
 }
 
 impl<H: Host, J: Journal> Ledger<H, J> {
@@ -63,7 +62,7 @@ impl<H: Host, J: Journal> Ledger<H, J> {
             journal: Mutex::new(Some((journal, Vec::new()))),
             written: AtomicU64::new(0),
             bookkeeper: Bookkeeper::default(),
-            recalls: Semaphore::new(MAX_RECALLS),
+            is_stalled: AtomicBool::new(false),
         };
         ledger.write_journal();
         ledger.changed(None);
@@ -180,8 +179,14 @@ impl<H: Host, J: Journal> Ledger<H, J> {
     /// Admits nothing more, and reports everything if there is a majority. Returns whether the node has
     /// given up its seat. Otherwise, the next process continues from the journal.
     pub(crate) async fn close(&self) -> bool {
-        self.book.lock().close();
-        let has_left = self.report_until(Book::has_left).await;
+        self.book.lock().is_closed = true;
+        let mut has_left = self.book.lock().has_left();
+        // Without a majority, the next process would be bound by a last report that nobody can record.
+        let within = CUT_OFF_AFTER + 2 * self.host.delay();
+        if !has_left && matches!(timeout(within, self.host.fresh()).await, Ok(Ok(()))) {
+            self.book.lock().leave_seat();
+            has_left = self.report_until(Book::has_left).await;
+        }
         self.maintain_journal();
         if let Some((mut journal, _)) = self.journal.lock().take() {
             journal.close();
@@ -193,10 +198,7 @@ impl<H: Host, J: Journal> Ledger<H, J> {
     async fn report_until(&self, is_reached: fn(&Book) -> bool) -> bool {
         let deadline = Instant::now() + REPORT_TIMEOUTS.1;
         while !is_reached(&self.book.lock()) {
-            // An election is over by the shorter time.
-            let has_leader = self.host.members().leader.is_some();
-            let within =
-                if has_leader { REPORT_TIMEOUTS.0 } else { CUT_OFF_AFTER } + 2 * self.host.delay();
+            let within = REPORT_TIMEOUTS.0 + 2 * self.host.delay();
             let settled = self.book.lock().settled;
             let progress = self.until(|book| book.settled != settled || is_reached(book));
             if timeout_at(deadline.min(Instant::now() + within), progress).await.is_err() {
@@ -226,8 +228,11 @@ impl<H: Host, J: Journal> Ledger<H, J> {
 
     /// Writes the book's new entries. Returns `false` if the journal is closed.
     fn write_journal(&self) -> bool {
-        let mut journal = self.journal.lock();
-        let Some((journal, buffer)) = &mut *journal else { return false };
+        self.write_to(&mut self.journal.lock())
+    }
+
+    fn write_to(&self, journal: &mut Option<(J, Vec<u8>)>) -> bool {
+        let Some((journal, buffer)) = journal else { return false };
         let is_snapshot = self.book.lock().take_entries(buffer);
         if !buffer.is_empty() {
             journal.write(buffer, is_snapshot);
