@@ -47,9 +47,20 @@ pub(crate) async fn hand_over_to_one_of(inner: &Arc<Inner>, voters: &BTreeSet<No
         return;
     }
     inner.handing_over.store(true, Ordering::Release);
-    // Wait for the write in progress: a successor must have the whole log.
-    if tokio::time::timeout(WRITE_TIMEOUT + inner.allowance(), inner.writing.lock()).await.is_err()
-    {
+    // Wait for the write in progress: a successor must have the whole log. Without a majority, that
+    // write cannot end.
+    let deadline = Instant::now() + WRITE_TIMEOUT + inner.allowance();
+    let hopeless = async {
+        while inner.has_leader() && Instant::now() < deadline {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    };
+    let is_written = tokio::select! {
+        biased;
+        _ = inner.writing.lock() => true,
+        () = hopeless => false,
+    };
+    if !is_written {
         inner.handing_over.store(false, Ordering::Release);
         return;
     }
