@@ -12,9 +12,6 @@ use super::{Quota, QuotaPeriod};
 
 /// Number of seconds in a day.
 const SECONDS_OF_DAY: i64 = 86_400;
-/// Number of former members whose entries a [`Usage`] keeps. A node that was just removed may still
-/// repeat a commit, and one that just joined may not be known as a member everywhere.
-const MAX_FORMER_NODES: usize = 32;
 
 /// One API key's usage of one plan in one month.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -35,20 +32,6 @@ pub struct Usage {
     /// The threshold of the quota that was reported last.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub crossed: Option<Crossed>,
-}
-
-impl Usage {
-    /// Drops the entries of the oldest former members, of which an autoscaler produces many.
-    pub fn forget_former_nodes(&mut self, is_member: impl Fn(u64) -> bool) {
-        for entries in [&mut self.posted, &mut self.leased, &mut self.held] {
-            if entries.len() > MAX_FORMER_NODES {
-                let former = entries.keys().rev().copied().filter(|node| !is_member(*node));
-                for node in former.skip(MAX_FORMER_NODES).collect::<Vec<_>>() {
-                    entries.remove(&node);
-                }
-            }
-        }
-    }
 }
 
 /// A threshold of a quota that was exceeded and reported to operators.
@@ -219,17 +202,6 @@ mod tests {
     use time::macros::date as on;
 
     use super::*;
-
-    #[test]
-    fn only_members_and_the_latest_former_nodes_keep_their_entries() {
-        let all: BTreeMap<u64, u64> = (1..=100).map(|node| (node, 7)).collect();
-        let mut usage =
-            Usage { posted: all.clone(), leased: all.clone(), held: all, ..Usage::default() };
-        usage.forget_former_nodes(|node| node <= 3);
-        for entries in [usage.posted, usage.leased, usage.held] {
-            assert!(entries.into_keys().eq((1..=3).chain(69..=100)));
-        }
-    }
 
     const NOON_OF_NOVEMBER_10: i64 = 1_794_312_000;
 
