@@ -91,6 +91,13 @@ impl Target<'_> {
             catalog.resume_leases(measured.gaps.old.clone(), &id, &key);
             self.control.settle(granted?).await;
             told.1 = i64::try_from(remaining).unwrap_or(i64::MAX);
+            let terms = catalog.terms(&plan.value, &measured.gaps)?;
+            if let withheld @ 1.. = catalog.position(&terms, &key)?.withheld {
+                self.control.warn(format!(
+                    "{withheld} of the remaining requests are withheld for nodes that do not respond. \
+                     Start those nodes, or remove them and set the remaining requests again."
+                ));
+            }
         }
         measured.gaps.warning().into_iter().for_each(|it| self.control.warn(it));
         let values = Map::from_iter([(key.to_string(), json!([told]))]);
