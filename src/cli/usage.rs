@@ -104,23 +104,19 @@ pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
         None => all(&remote, "/usageplans?", "item").await?,
     };
     let days = format!("startDate={}&endDate={}", from.format(DATE)?, to.format(DATE)?);
-    let (mut rows, mut withheld) = (Vec::new(), Vec::new());
+    let (mut rows, mut withheld) = (Vec::new(), Withheld::new());
     for plan in plans {
         // The keys that used something of the plan, with their days.
         let target = format!("/_turnpike/usage/{}?{days}&", encoded(text(&plan["id"])));
         for key in all(&remote, &target, "keys").await? {
             let own = rows_of(&plan, &key, from);
             if let (Some(row), Some(amount @ 1..)) = (own.first(), key["withheld"].as_u64()) {
-                withheld.push(vec![row[0].clone(), row[3].clone(), amount.to_string()]);
+                withheld.insert([row[0].clone(), row[3].clone()], amount);
             }
             rows.extend(own);
         }
     }
-    print(&rows, report.output)?;
-    if report.output == Output::Table && !withheld.is_empty() {
-        output::say(format!("\n{}", output::table(&["PLAN", "KEY", "WITHHELD"], &withheld)));
-    }
-    Ok(())
+    print(&rows, &withheld, report.output)
 }
 
 /// A key's rows: one for each day on which it used something.
@@ -148,12 +144,20 @@ fn rows_of(plan: &Value, key: &Value, from: Date) -> Vec<[String; 10]> {
     .collect()
 }
 
-fn print(rows: &[[String; 10]], how: Output) -> anyhow::Result<()> {
+/// The quota that is withheld in the current period, by plan and key.
+type Withheld = std::collections::BTreeMap<[String; 2], u64>;
+
+fn print(rows: &[[String; 10]], withheld: &Withheld, how: Output) -> anyhow::Result<()> {
     let cells = || rows.iter().map(|row| row.to_vec()).collect::<Vec<_>>();
     match how {
         Output::Table => {
             let titles = COLUMNS.map(str::to_uppercase);
             output::say(output::table(&titles.each_ref().map(String::as_str), &cells()));
+            if !withheld.is_empty() {
+                let rows = withheld.iter().map(|(ids, it)| [&ids[..], &[it.to_string()]].concat());
+                let table = output::table(&["PLAN", "KEY", "WITHHELD"], &Vec::from_iter(rows));
+                output::say(format!("\n{table}"));
+            }
         }
         Output::Csv => {
             let titles = COLUMNS.map(|name| name.replace(' ', "_"));
@@ -174,11 +178,15 @@ fn print(rows: &[[String; 10]], how: Output) -> anyhow::Result<()> {
             ] in rows
             {
                 let number = |text: &String| text.parse::<u64>().ok();
-                output::json_line(&json!({
+                let mut line = json!({
                     "plan": plan, "planName": plan_name, "productCode": product_code, "key": key, "keyName": key_name,
                     "customerId": customer, "labels": labels, "day": day, "used": number(used),
                     "remaining": number(remaining),
-                }))?;
+                });
+                if let Some(amount) = withheld.get(&[plan.clone(), key.clone()]) {
+                    line["withheld"] = json!(amount);
+                }
+                output::json_line(&line)?;
             }
         }
     }
