@@ -9,9 +9,15 @@ use turnpike_catalog::keys;
 const RATES: Rule<'_> = Rule::notice(
     "plan-rates",
     "On several nodes, a key of these plans can exceed its rate by 5%, and its burst by 5% plus three \
-     requests per node. A silent voter keeps its share of the rate until it returns or is removed.",
-    "If a backend cannot take that, lower the limits. To let the other nodes use a silent voter's \
-     share, give the plan the tag availability=prefer-serving, which also relaxes its quota.",
+     requests per node. Nodes without a majority keep their share of the rate, so a long partition \
+     can exceed the rate by that share.",
+    "If a backend cannot take that, lower the limits.",
+);
+const JOURNAL: Rule<'_> = Rule::notice(
+    "usage-journal",
+    "Requests with a key are written to a journal in the data directory before they continue. While \
+     that file system is frozen or hangs, they wait, and so do the other requests of one worker.",
+    "Drain a node before you freeze its disk for a snapshot.",
 );
 const QUOTAS: Rule<'_> = Rule::notice(
     "withheld-quota",
@@ -23,6 +29,7 @@ const QUOTAS: Rule<'_> = Rule::notice(
 
 pub(crate) fn check(inventory: &Inventory, findings: &mut Findings) -> io::Result<()> {
     for plan in inventory.list(&keys::usage_plans())? {
+        findings.add(JOURNAL, Subject::new("usage plan", &plan.id), []);
         // One percent of a smaller quota is less than a request.
         if plan.quota.is_some_and(|quota| quota.limit >= 100) {
             findings.add(QUOTAS, Subject::new("usage plan", &plan.id), []);

@@ -109,6 +109,7 @@ ELSEWHERE = {
     "members-down": "cluster/test_shrinking.py",
     "plan-rates": "usage_plans/test_rates.py",
     "second-cluster": "cluster/test_shrinking.py",
+    "usage-journal": "usage_plans/test_rates.py",
     "withheld-quota": "usage_plans/test_rates.py",
 }
 #: The requests that 0.3.0 serves, by API, with their status after an upgrade without remedies.

@@ -96,7 +96,7 @@ def test_nodes_of_two_releases_share_the_buckets_of_keys(tmp_path):
     with nodes(tmp_path, 2, lambda _: {"binary": next(binaries)}) as (old, new):
         client, (api, _) = old.client(), keyed_api(old)
         plan = make_plan(client, api, throttle={"rateLimit": 1, "burstLimit": 10})
-        _, metered = (make_plan(client, api, quota=day(limit)) for limit in (99, 100))
+        small, metered = (make_plan(client, api, quota=day(limit)) for limit in (99, 100))
         urls = [node.url(api, "prod", "/pets") for node in (new, old)]
         # Each node owns the buckets of about half of the keys.
         for value in [make_key(client, plan)[1] for _ in range(20)]:
@@ -109,3 +109,4 @@ def test_nodes_of_two_releases_share_the_buckets_of_keys(tmp_path):
         found = json.loads(old.command("upgrade", "check", "--output", "json").stdout)["findings"]
         named = {it["check"]: [one["id"] for one in it["subjects"]] for it in found}
         assert (named["plan-rates"], named["withheld-quota"]) == ([plan], [metered])
+        assert set(named["usage-journal"]) == {plan, small, metered}
