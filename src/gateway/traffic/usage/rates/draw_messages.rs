@@ -16,7 +16,7 @@ pub(crate) struct DrawTokens {
     pub(crate) held: u64,
     pub(crate) wanted: u64,
     pub(crate) rate: Rate,
-    /// Whether the limit may be exceeded in a partition.
+    /// Makes an owner before 0.5.0 keep its share without a majority, as later owners always do.
     pub(crate) prefers_serving: bool,
     /// The owner's process that tokens were drawn from last, and the level that was left.
     pub(crate) last_level: Option<(u64, LastLevel)>,
@@ -34,7 +34,11 @@ pub(crate) struct DrawThrottle {
 
 /// Asks for the tokens of a key's rate limit. Nodes before 0.5.0 know only [`DrawTokens`].
 #[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct DrawRate(pub(crate) DrawThrottle);
+pub(crate) struct DrawRate {
+    pub(crate) draw: DrawThrottle,
+    /// Further requests that have passed on the node's reserve, and the age of the first.
+    pub(crate) reserve_use: (u64, Duration),
+}
 
 /// The tokens that an owner gives.
 #[derive(Clone, Copy, Default, Serialize, Deserialize)]
@@ -117,12 +121,22 @@ impl DrawTokens {
     }
 }
 
+impl DrawRate {
+    /// Serves the request on the owner.
+    pub(crate) fn serve(&self, bucket: &mut SharedBucket, visit: Visit) -> Drawn {
+        let (count, age) = self.reserve_use;
+        bucket.draw(&Draw { wanted: 0, ..self.draw.tokens.draw(visit) }, visit.share, visit.now);
+        bucket.deduct(count, age);
+        self.draw.serve(bucket, visit)
+    }
+}
+
 impl DrawThrottle {
     /// Serves the request on the owner.
     pub(crate) fn serve(&self, bucket: &mut SharedBucket, visit: Visit) -> Drawn {
         // An empty draw refills the bucket first. A refill after the deduction would undo it.
         bucket.draw(&Draw { wanted: 0, ..self.tokens.draw(visit) }, visit.share, visit.now);
-        bucket.deduct(self.unreported);
+        bucket.deduct(self.unreported, Duration::ZERO);
         let drawn = self.tokens.serve(bucket, visit);
         bucket.mark_spent(visit.node, self.waiting);
         drawn

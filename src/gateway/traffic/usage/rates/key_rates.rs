@@ -46,7 +46,7 @@ impl KeyRates {
     ) -> StageRates {
         // All releases must agree on a bucket's name.
         let tokens = |method: &str, rate| {
-            self.tokens([limits.plan.id.as_str(), key.as_str(), method].join("/"), rate, limits)
+            self.tokens([limits.plan.id.as_str(), key.as_str(), method].join("/"), rate)
         };
         let methods = limits.methods(api, stage).into_iter().map(|(path, verb, rate)| {
             let tokens = tokens(&format!("{api}/{stage}/{verb} {path}"), rate);
@@ -56,15 +56,12 @@ impl KeyRates {
         StageRates { own, methods: methods.collect(), limits: Arc::clone(limits) }
     }
 
-    fn tokens(&self, bucket: String, rate: Rate, limits: &Limits) -> Arc<SharedThrottle> {
-        let subject = Subject::Key { prefers_serving: limits.prefers_serving() };
+    fn tokens(&self, bucket: String, rate: Rate) -> Arc<SharedThrottle> {
         let mut all = self.0.lock();
         let found = all.binary_search_by(|known| (*known.bucket).cmp(&bucket));
-        let new = || SharedThrottle::new(bucket, subject, rate);
+        let new = || SharedThrottle::new(bucket, Subject::Key, rate);
         match found {
-            Ok(index) if all[index].local.lock().rate == rate => {
-                all[index].local.lock().subject = subject
-            }
+            Ok(index) if all[index].local.lock().rate == rate => {}
             Ok(index) => all[index] = new(),
             Err(index) => all.insert(index, new()),
         }

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use super::draw_messages::{DrawFailure, DrawThrottle, DrawTokens, Drawn};
+use super::draw_messages::{DrawFailure, DrawRate, DrawThrottle, DrawTokens, Drawn};
 use super::refill_time::RefillTime;
 use super::shared_bucket::{LastLevel, TOKEN_LIFETIME};
 use crate::usage::limits::Rate;
@@ -44,14 +44,7 @@ pub(crate) enum Subject {
     #[default]
     Stage,
     /// An API key in a usage plan.
-    Key { prefers_serving: bool },
-}
-
-impl Subject {
-    /// Whether the limit may be exceeded in a partition, so that the majority can use all of it.
-    pub(crate) fn prefers_serving(self) -> bool {
-        self != Self::Key { prefers_serving: false }
-    }
+    Key,
 }
 
 /// The decision about a request.
@@ -80,7 +73,7 @@ pub(crate) struct LocalTokens {
     /// The time until which the shared bucket counts as low.
     low_until: u64,
     reserve: RefillTime,
-    /// Requests that have passed on the reserve since the last draw, and the time of the latest.
+    /// Requests that have passed on the reserve since the last draw, and the time of the first.
     reserve_use: (u64, u64),
     /// What the node knows from its draws. Most keys never draw, and need no memory for this.
     draws: Option<Box<Draws>>,
@@ -189,23 +182,29 @@ impl LocalTokens {
         let size = ((burst as f64 * part) as i64).max(has_token.into());
         let is_taken = self.reserve.take(per_second * part, size, now);
         if is_taken {
-            self.reserve_use = ((self.recent_reserve_use(now) + 1).min(size.unsigned_abs()), now);
+            let (count, first) =
+                if self.recent_reserve_use(now) > 0.0 { self.reserve_use } else { (0, now) };
+            self.reserve_use = (count + 1, first);
         }
         is_taken
     }
 
-    /// The use of the reserve, unless a whole burst has come in since. Deducting older requests
-    /// would reject callers within the limit.
-    fn recent_reserve_use(&self, now: u64) -> u64 {
-        let (count, latest) = self.reserve_use;
-        if seconds(latest, now) * self.rate.per_second < self.rate.burst as f64 { count } else { 0 }
+    /// The use of the reserve that a full bucket would not have regained yet.
+    fn recent_reserve_use(&self, now: u64) -> f64 {
+        let (count, first) = self.reserve_use;
+        (count as f64 - seconds(first, now) * self.rate.per_second).max(0.0)
     }
 
     /// The number of requests that the limit allows now, if other nodes have had none lately.
     pub(crate) fn estimate(&self, now: u64) -> f64 {
         let (held, debt) = self.draws.as_ref().map_or((0, 0), |it| (it.held(now), it.debt));
         let level = self.level.0 + seconds(self.level.1, now) * self.rate.per_second + held as f64;
-        level.min(self.rate.burst as f64) - (debt + self.recent_reserve_use(now)) as f64
+        level.min(self.rate.burst as f64) - debt as f64 - self.recent_reserve_use(now)
+    }
+
+    /// Whether requests have passed on credit, and no draw is in progress.
+    pub(crate) fn has_unreported_debt(&self) -> bool {
+        self.draws.as_ref().is_some_and(|draws| draws.debt > 0 && draws.pending.is_none())
     }
 
     /// Whether an owner has served a draw within the lifetime of tokens.
@@ -214,9 +213,14 @@ impl LocalTokens {
     }
 
     /// Begins a draw and returns its message. `delay` is the usual delay of a slow link.
-    pub(crate) fn begin_draw(&mut self, bucket: &str, at: Moment, delay: Duration) -> DrawThrottle {
+    pub(crate) fn begin_draw(&mut self, bucket: &str, at: Moment, delay: Duration) -> DrawRate {
         let (rate, (level, seen)) = (self.rate, self.level);
-        let reserve_use = self.recent_reserve_use(at.now);
+        let (count, first) = self.reserve_use;
+        let (undated, reserve_use) = match self.subject {
+            // The message of throttles has no room for a time.
+            Subject::Stage => (self.recent_reserve_use(at.now).ceil() as u64, Default::default()),
+            Subject::Key => (0, (count, Duration::from_nanos(at.now.saturating_sub(first)))),
+        };
         self.reserve_use.0 = 0;
         let draws = self.draws.get_or_insert_default();
         let ahead = draws.plan_ahead(rate, (at.now >= self.low_until).then_some(level), at);
@@ -229,10 +233,13 @@ impl LocalTokens {
             held: draws.tokens,
             wanted: (waiting + ahead).saturating_sub(draws.tokens),
             rate,
-            prefers_serving: self.subject.prefers_serving(),
+            prefers_serving: true,
             last_level: self.process.map(|process| (process, LastLevel { level, age })),
         };
-        DrawThrottle { tokens, waiting, unreported: reserve_use + draws.debt }
+        DrawRate {
+            draw: DrawThrottle { tokens, waiting, unreported: undated + draws.debt },
+            reserve_use,
+        }
     }
 
     /// Stores the result of the pending draw.

@@ -20,14 +20,12 @@ pub(crate) struct Membership {
     joined: BTreeMap<u64, Option<Instant>>,
     /// Number of members that have a share: the live ones, and those that may be serving elsewhere.
     size: usize,
-    /// The members that have lost their share by a long silence, and may still be running.
-    absent: Vec<u64>,
 }
 
 impl Membership {
     /// The view of a node without peers.
     pub(crate) fn alone(node: u64) -> Self {
-        Self { live: vec![node], joined: BTreeMap::new(), size: 1, absent: Vec::new() }
+        Self { live: vec![node], joined: BTreeMap::new(), size: 1 }
     }
 
     /// The view that follows this one, from the members' current states.
@@ -47,24 +45,12 @@ impl Membership {
                 !has_majority || has_started && !has_ended && silence < UNREACHABLE_SHARE
             }
         };
-        let absent = members.iter().filter(|(node, state)| {
-            matches!(state, MemberState::Silent { has_ended: false, .. })
-                && !has_share(*node, *state)
-        });
         let live = members.iter().filter(|(_, state)| *state == MemberState::Serving);
         Self {
             live: live.map(|(node, _)| *node).collect(),
             joined: members.iter().map(|(node, _)| (*node, joined(*node))).collect(),
             size: members.iter().filter(|(node, state)| has_share(*node, *state)).count(),
-            absent: absent.map(|(node, _)| *node).collect(),
         }
-    }
-
-    /// Forgets the absent learners. Any number of them can vanish with their machines, so their
-    /// shares could add up to most of a limit.
-    pub(crate) fn with_voters(mut self, voters: &[u64]) -> Self {
-        self.absent.retain(|node| voters.contains(node));
-        self
     }
 
     /// Number of members that have a share of each limit.
@@ -95,11 +81,10 @@ impl Membership {
 
     /// The share of a rate that the live nodes have together, from 0 to 1.
     ///
-    /// The shares of both sides of a partition add up to 1. The exceptions are a limit that prefers to
-    /// serve, absent learners, and a firewall whose rejections make a running member look ended.
-    pub(crate) fn share(&self, prefers_serving: bool) -> f64 {
-        let absent = if prefers_serving { 0 } else { self.absent.len() };
-        self.live.len() as f64 / (self.size + absent) as f64
+    /// A minority keeps its share. The majority cannot tell it from lost machines, so after
+    /// [`UNREACHABLE_SHARE`], both sides together can exceed the rate by that share.
+    pub(crate) fn share(&self) -> f64 {
+        self.live.len() as f64 / self.size as f64
     }
 }
 
@@ -141,15 +126,15 @@ mod tests {
             ("+++kkkkk", 2, true, 3, 1.0),
             ("+++???", 2, true, 6, 0.5),
             ("+++???", 12, true, 3, 1.0),
-            ("++?+??", 60, true, 3, 0.75),
+            ("++?+??", 60, true, 3, 1.0),
             ("++k", 60, true, 2, 1.0),
             ("+++?ssss", 2, true, 4, 0.75),
             ("+??+ssss", 60, false, 4, 0.5),
             ("+kk+", 2, false, 4, 0.5),
         ] {
             let members = members(states, Duration::from_secs(seconds));
-            let view = Membership::alone(1).updated(&members, has_majority).with_voters(&[1, 2, 3]);
-            assert_eq!((view.size(), view.share(false)), (size, share), "{states} {seconds}");
+            let view = Membership::alone(1).updated(&members, has_majority);
+            assert_eq!((view.size(), view.share()), (size, share), "{states} {seconds}");
         }
     }
 
@@ -158,15 +143,15 @@ mod tests {
         let seconds = Duration::from_secs;
         let view = Membership::alone(1).updated(&members("++", seconds(0)), true);
         let view = view.updated(&members("++??", seconds(2)), true);
-        assert_eq!(view.share(true), 1.0);
+        assert_eq!(view.share(), 1.0);
         tokio::time::advance(seconds(3)).await;
         for (silence, share) in [(5, 1.0), (2, 0.5)] {
-            assert_eq!(view.updated(&members("++??", seconds(silence)), true).share(true), share);
+            assert_eq!(view.updated(&members("++??", seconds(silence)), true).share(), share);
         }
     }
 
     #[tokio::test(start_paused = true)]
-    async fn shares_of_a_rate_are_never_more_than_the_whole() {
+    async fn shares_of_a_rate_exceed_the_whole_only_in_a_long_partition() {
         // Each side's view, and whether the first side has most of the voters.
         for (first, second, has_majority) in [
             ("++?", "??+", true),
@@ -179,11 +164,17 @@ mod tests {
                 let silence = Duration::from_secs(second_of_silence);
                 one = one.updated(&members(first, silence), has_majority);
                 other = other.updated(&members(second, silence), false);
-                assert!(one.share(false) + other.share(false) <= 1.0, "{one:?} {other:?}");
+                assert!(
+                    one.share() + other.share() <= 1.0 || silence >= UNREACHABLE_SHARE,
+                    "{one:?} {other:?}"
+                );
                 tokio::time::advance(Duration::from_secs(1)).await;
             }
-            assert_eq!(one.share(false) + other.share(false), 1.0);
-            assert_eq!(one.share(true), if has_majority { 1.0 } else { 0.5 });
+            assert_eq!(
+                other.share(),
+                other.live.len() as f64 / second.replace('s', "").len() as f64
+            );
+            assert_eq!(one.share(), if has_majority { 1.0 } else { 0.5 });
         }
     }
 }

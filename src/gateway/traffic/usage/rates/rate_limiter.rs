@@ -103,15 +103,15 @@ impl RateLimiter {
 }
 
 impl Owners for RateLimiter {
-    fn start_draw(&self, draw: PendingDraw, ask: DrawThrottle) {
+    fn start_draw(&self, draw: PendingDraw, ask: DrawRate) {
         let (inner, subject) = (Arc::clone(&self.0), draw.throttle.local.lock().subject);
         let mut task = Box::pin(async move {
             let result = if subject == Subject::Stage {
-                inner.ask(&draw.throttle, &ask, Inner::draw_throttle, |_| OWNER_TIMEOUT).await
+                inner.ask(&draw.throttle, &ask.draw, Inner::draw_throttle, |_| OWNER_TIMEOUT).await
             } else {
-                inner.ask_for_key(&draw.throttle, DrawRate(ask)).await
+                inner.ask_for_key(&draw.throttle, ask).await
             };
-            draw.end(result);
+            draw.end(&Self(inner), result);
         });
         // A draw from this node's own bucket ends at once, and needs no task.
         if task.as_mut().now_or_never().is_none() {
@@ -123,8 +123,8 @@ impl Owners for RateLimiter {
         self.nodes()
     }
 
-    fn share(&self, subject: Subject) -> f64 {
-        self.0.membership.load().share(subject.prefers_serving())
+    fn share(&self) -> f64 {
+        self.0.membership.load().share()
     }
 
     fn usual_delay(&self) -> Duration {
@@ -152,7 +152,7 @@ impl Inner {
             }
             self.old_message_until.store(now + OLD_MESSAGE_PERIOD, Ordering::Relaxed);
         }
-        Ok(ask.0.repay(self.ask(local, &ask.0.with_repayment(), Self::draw, timeout).await?))
+        Ok(ask.draw.repay(self.ask(local, &ask.draw.with_repayment(), Self::draw, timeout).await?))
     }
 
     fn refresh_membership(&self) {
@@ -162,8 +162,7 @@ impl Inner {
         // A node that is joining or leaving is not in the roster, and keeps its last view.
         if roster.get(self.cluster.id()).is_some() {
             let members: Vec<_> = roster.members().iter().map(|it| (it.id, it.state)).collect();
-            let after =
-                before.updated(&members, roster.is_main_side()).with_voters(&roster.voter_ids());
+            let after = before.updated(&members, roster.is_main_side());
             self.nodes.store(after.size().max(1) as u64, Ordering::Relaxed);
             self.membership.store(Arc::new(after));
         }
@@ -246,7 +245,7 @@ impl Inner {
     }
 
     fn draw_rate(&self, node: u64, ask: &DrawRate) -> Drawn {
-        self.draw_throttle(node, &ask.0)
+        self.visit(node, &ask.draw.tokens, |bucket, visit| ask.serve(bucket, visit))
     }
 
     fn draw_throttle(&self, node: u64, ask: &DrawThrottle) -> Drawn {
@@ -261,7 +260,7 @@ impl Inner {
         serve: impl FnOnce(&mut SharedBucket, Visit) -> Drawn,
     ) -> Drawn {
         let now = self.started.elapsed();
-        let share = self.membership.load().share(ask.prefers_serving);
+        let share = self.membership.load().share();
         let mut buckets = self.buckets.lock();
         let bucket =
             buckets.entry(ask.bucket.clone()).or_insert_with(|| SharedBucket::new(ask.rate, now));

@@ -32,6 +32,8 @@ pub(crate) struct SharedBucket {
     level: f64,
     /// When the level was right.
     updated: Duration,
+    /// When the bucket was last found full.
+    last_full: Duration,
     /// The tokens that each node had after it drew last, and when that was.
     out: BTreeMap<u64, (u64, Duration)>,
     /// When nodes began to come from a lost owner, and what was drawn since.
@@ -64,7 +66,7 @@ impl SharedBucket {
     /// A full bucket.
     pub(crate) fn new(rate: Rate, now: Duration) -> Self {
         let level = rate.burst as f64;
-        Self { rate, level, updated: now, out: BTreeMap::new(), takeover: None }
+        Self { rate, level, updated: now, last_full: now, out: BTreeMap::new(), takeover: None }
     }
 
     /// Tokens in the bucket.
@@ -88,6 +90,9 @@ impl SharedBucket {
         self.out.insert(draw.node, (draw.held, now));
         let out: u64 = self.out.values().map(|(tokens, _)| tokens).sum();
         let refill = now.saturating_sub(self.updated).as_secs_f64() * per_second;
+        if self.level + refill >= burst - out as f64 {
+            self.last_full = now;
+        }
         self.level = (self.level + refill).min(burst - out as f64).max(self.level.min(0.0));
         self.updated = now;
         if let Some(last) = draw.elsewhere {
@@ -109,9 +114,12 @@ impl SharedBucket {
         (tokens, Duration::from_secs_f64(delay.min(3600.0)))
     }
 
-    /// Deducts requests that passed without a drawn token. The level may become negative.
-    pub(crate) fn deduct(&mut self, tokens: u64) {
-        self.level -= tokens as f64;
+    /// Deducts requests that passed without a drawn token, `age` before the latest draw. The level may
+    /// become negative.
+    pub(crate) fn deduct(&mut self, tokens: u64, age: Duration) {
+        // A timely deduction would have left room for the refill that the full bucket has lost.
+        let overflow = age.saturating_sub(self.updated.saturating_sub(self.last_full));
+        self.level -= (tokens as f64 - overflow.as_secs_f64() * self.rate.per_second).max(0.0);
     }
 
     /// Records that a node spends some of its tokens immediately, so that they leave room in the

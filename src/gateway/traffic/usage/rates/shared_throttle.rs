@@ -5,11 +5,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout};
 
-use super::draw_messages::{DrawFailure, DrawThrottle, Drawn};
+use super::draw_messages::{DrawFailure, DrawRate, Drawn};
 use super::local_tokens::{
     LocalTokens, Moment, REQUEST_TIMEOUT, RETRY_DELAY, Shortage, Subject, Verdict,
 };
@@ -22,13 +22,13 @@ const MAX_WAITING: usize = 10_000;
 /// The nodes that own shared buckets. The simulation has its own implementation.
 pub(crate) trait Owners {
     /// Sends a draw to the bucket's owner in the background.
-    fn start_draw(&self, draw: PendingDraw, ask: DrawThrottle);
+    fn start_draw(&self, draw: PendingDraw, ask: DrawRate);
 
     /// Number of members that have a share of each limit.
     fn members(&self) -> u64;
 
     /// The share of a limit that this node's side of the cluster has.
-    fn share(&self, subject: Subject) -> f64;
+    fn share(&self) -> f64;
 
     /// The time that slow links add to a draw.
     fn usual_delay(&self) -> Duration;
@@ -89,8 +89,7 @@ impl SharedThrottle {
         if verdict == Verdict::Pass {
             return Ok(());
         }
-        let local = self.local.lock();
-        Err(local.shortage(owners.share(local.subject), self.moment(owners)))
+        Err(self.local.lock().shortage(owners.share(), self.moment(owners)))
     }
 
     fn decide(self: &Arc<Self>, owners: &impl Owners, is_waiting: bool) -> Verdict {
@@ -100,13 +99,22 @@ impl SharedThrottle {
         let (verdict, should_draw) = local.decide(at);
         if should_draw {
             at.waiting += u64::from(verdict == Verdict::Wait);
-            let usual_delay = owners.usual_delay();
-            let ask = local.begin_draw(&self.bucket, at, usual_delay);
-            drop(local);
-            let (throttle, result) = (Arc::clone(self), Err(DrawFailure::Unreachable));
-            owners.start_draw(PendingDraw { throttle, result, began: at, usual_delay }, ask);
+            self.draw(owners, local, at);
         }
         verdict
+    }
+
+    fn draw(
+        self: &Arc<Self>,
+        owners: &impl Owners,
+        mut local: MutexGuard<'_, LocalTokens>,
+        at: Moment,
+    ) {
+        let usual_delay = owners.usual_delay();
+        let ask = local.begin_draw(&self.bucket, at, usual_delay);
+        drop(local);
+        let (throttle, result) = (Arc::clone(self), Err(DrawFailure::Unreachable));
+        owners.start_draw(PendingDraw { throttle, result, began: at, usual_delay }, ask);
     }
 
     async fn wait(self: &Arc<Self>, owners: &impl Owners, on_wait: impl FnOnce()) -> Verdict {
@@ -148,8 +156,15 @@ impl SharedThrottle {
 
 impl PendingDraw {
     /// Ends the draw with the owner's response.
-    pub(crate) fn end(mut self, result: Result<Drawn, DrawFailure>) {
+    pub(crate) fn end(mut self, owners: &impl Owners, result: Result<Drawn, DrawFailure>) {
         self.result = result;
+        let throttle = Arc::clone(&self.throttle);
+        drop(self);
+        // Credit that was used meanwhile is reported now. Later, it would burden a refilled bucket.
+        let local = throttle.local.lock();
+        if result.is_ok_and(|drawn| drawn.unpaid == 0) && local.has_unreported_debt() {
+            throttle.draw(owners, local, throttle.moment(owners));
+        }
     }
 }
 

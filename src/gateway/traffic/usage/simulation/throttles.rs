@@ -14,7 +14,7 @@ use tokio::task::{LocalSet, spawn_local};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::usage::limits::Rate;
-use crate::usage::rates::draw_messages::{DrawFailure, DrawThrottle, Drawn, Visit};
+use crate::usage::rates::draw_messages::{DrawFailure, DrawRate, Drawn, Visit};
 use crate::usage::rates::local_tokens::{REQUEST_TIMEOUT, Shortage, Subject};
 use crate::usage::rates::refill_time::RefillTime;
 use crate::usage::rates::shared_bucket::SharedBucket;
@@ -95,16 +95,16 @@ struct World {
 struct Link(Rc<World>, u64);
 
 impl Owners for Link {
-    fn start_draw(&self, draw: PendingDraw, ask: DrawThrottle) {
+    fn start_draw(&self, draw: PendingDraw, ask: DrawRate) {
         let link = self.clone();
-        spawn_local(async move { draw.end(link.draw(ask).await) });
+        spawn_local(async move { draw.end(&link, link.draw(ask).await) });
     }
 
     fn members(&self) -> u64 {
         self.0.case.nodes
     }
 
-    fn share(&self, _: Subject) -> f64 {
+    fn share(&self) -> f64 {
         1.0
     }
 
@@ -114,7 +114,7 @@ impl Owners for Link {
 }
 
 impl Link {
-    async fn draw(&self, ask: DrawThrottle) -> Result<Drawn, DrawFailure> {
+    async fn draw(&self, ask: DrawRate) -> Result<Drawn, DrawFailure> {
         let Self(world, node) = self;
         world.draws.set(world.draws.get() + 1);
         let since_outage = world.started.elapsed().as_millis() % OUTAGE_INTERVAL.as_millis();
@@ -137,14 +137,28 @@ impl Link {
 }
 
 impl World {
+    fn new(case: Case) -> Rc<Self> {
+        Rc::new(Self {
+            case,
+            started: Instant::now(),
+            bucket: RefCell::new(SharedBucket::new(case.rate, Duration::ZERO)),
+            random: RefCell::new(StdRng::seed_from_u64(case.nodes)),
+            draws: Cell::new(0),
+            waits: Cell::new(0),
+            passed: RefCell::default(),
+        })
+    }
+
     /// Serves a draw after a pause, even if the node has stopped waiting for it.
-    async fn serve(self: Rc<Self>, node: u64, ask: DrawThrottle, pause: Duration) -> Drawn {
+    async fn serve(self: Rc<Self>, node: u64, ask: DrawRate, pause: Duration) -> Drawn {
         let jitter = || Duration::from_millis(self.random.borrow_mut().random_range(0..=2));
         let delay = || self.case.round_trip / 2 + jitter();
         sleep(pause + delay()).await;
         let visit = Visit { node, process: 1, share: 1.0, now: self.started.elapsed() };
         let drawn = match (self.case.owner, &mut *self.bucket.borrow_mut()) {
-            (Owner::Previous, bucket) => ask.repay(ask.with_repayment().serve(bucket, visit)),
+            (Owner::Previous, bucket) => {
+                ask.draw.repay(ask.draw.with_repayment().serve(bucket, visit))
+            }
             (_, bucket) => ask.serve(bucket, visit),
         };
         sleep(delay()).await;
@@ -173,15 +187,7 @@ fn run(case: Case) -> Outcome {
 
 async fn offer_load(case: Case) -> Outcome {
     let Rate { per_second, burst } = case.rate;
-    let world = Rc::new(World {
-        case,
-        started: Instant::now(),
-        bucket: RefCell::new(SharedBucket::new(case.rate, Duration::ZERO)),
-        random: RefCell::new(StdRng::seed_from_u64(case.nodes)),
-        draws: Cell::new(0),
-        waits: Cell::new(0),
-        passed: RefCell::default(),
-    });
+    let world = World::new(case);
     let throttles: Vec<_> = (0..case.nodes)
         .map(|_| SharedThrottle::new(String::new(), case.subject, case.rate))
         .collect();
@@ -248,7 +254,7 @@ fn check_plans(
     (traffic, requests): (f64, f64),
     holds: impl Fn(&Case, &Outcome) -> bool,
 ) {
-    let (subject, mut misses) = (Subject::Key { prefers_serving: false }, Vec::new());
+    let (subject, mut misses) = (Subject::Key, Vec::new());
     for &nodes in nodes {
         for limit in [(5.0, 10), (10.0, 20), (50.0, 100), (100.0, 200)] {
             for round_trip in [0, 80].map(Duration::from_millis) {
@@ -303,6 +309,49 @@ fn the_rate_of_a_key_holds_within_five_percent() {
             (it.passed - 1.0).abs() <= 0.05 && it.burst <= burst
         });
     }
+}
+
+/// Sends a few requests, pauses, and sends as many as the reference admits, to the `used` nodes in turn.
+async fn rejections_after_a_pause(case: Case, used: u64, first: u64, pause: Duration) -> usize {
+    let (world, reference, mut rejected) = (World::new(case), RefillTime::default(), 0);
+    let new = |node| {
+        (Link(Rc::clone(&world), node), SharedThrottle::new(String::new(), Subject::Key, case.rate))
+    };
+    let nodes: Vec<_> = (0..used).map(new).collect();
+    let mut now = 0;
+    for (number, (link, throttle)) in (0..).zip(nodes.iter().cycle()) {
+        if number == first {
+            sleep(pause).await;
+            now = pause.as_nanos() as u64;
+        }
+        if !reference.take(case.rate.per_second, case.rate.burst, now) {
+            break;
+        }
+        rejected += usize::from(throttle.take(link, || ()).await.is_err());
+    }
+    rejected
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_key_is_not_charged_for_requests_that_its_bucket_has_regained() {
+    let mut misses = Vec::new();
+    for limit in [(1.0, 3), (1.0, 5), (2.0, 100), (5.0, 10), (10.0, 20), (50.0, 100)] {
+        for (nodes, used, first) in [(3, 1, 1), (3, 1, 3), (3, 3, 1), (3, 3, 3), (25, 25, 3)] {
+            for pause in [150, 550, 1100, 2100].map(Duration::from_millis) {
+                let run = rejections_after_a_pause(
+                    case(nodes, limit, 1.0, Load::Even),
+                    used,
+                    first,
+                    pause,
+                );
+                let rejected = LocalSet::new().run_until(run).await;
+                // Other nodes may hold the last tokens of a large burst.
+                let held = if used > 1 { limit.1 as usize / 25 } else { 0 };
+                misses.extend((rejected > held).then_some((rejected, limit, used, first, pause)));
+            }
+        }
+    }
+    assert!(misses.is_empty(), "{misses:?}");
 }
 
 #[test]
