@@ -27,8 +27,8 @@ use world::{BUSY, FAR, IDLE, KEYS, LARGE_QUOTA, World};
 
 /// Number of seeds that are run, unless `TURNPIKE_SIMULATION_SEEDS` sets another.
 const SEEDS: u64 = 100;
-/// Number of bursts of requests in a run.
-const STEPS: u32 = 120;
+/// Number of bursts of requests in a run, unless `TURNPIKE_SIMULATION_STEPS` sets another.
+const STEPS: u64 = 120;
 /// Number of kinds of events that [`World::note`] is called with.
 const EVENTS: usize = 30;
 const SECOND: Duration = Duration::from_secs(1);
@@ -101,7 +101,7 @@ async fn run(seed: u64) -> BTreeMap<&'static str, u64> {
         world.note("storm");
     }
     let (pace, rarity) = (world.pick(&[20, 100, 250]), world.pick(&[40, 100, 200]));
-    for _ in 0..STEPS {
+    for _ in 0..setting("STEPS", STEPS) {
         demand(world);
         world.pause(pace).await;
         world.elect();
@@ -135,7 +135,8 @@ fn demand(world: &World) {
     {
         world.request_of_old(old, key, amounts.iter().sum());
     } else if !nodes.is_empty() {
-        world.pick(&nodes).burst(key, amounts, world.pick(&[SECOND / 100, 3 * SECOND, 3 * SECOND]));
+        let patience = if world.is_stormy.get() { 3 * SECOND } else { TIMEOUT };
+        world.pick(&nodes).burst(key, amounts, world.pick(&[SECOND / 100, patience, patience]));
     }
 }
 

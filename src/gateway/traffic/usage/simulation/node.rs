@@ -84,14 +84,16 @@ pub(super) struct Link {
     replica: RefCell<TestCatalog>,
     applied: Cell<usize>,
     changed: Notify,
+    /// The members that were down when this node last had a majority.
+    down: RefCell<Vec<u64>>,
 }
 
 impl Node {
     /// Starts a process in the order of `PlanRegistry::start`. Its replica may have fallen behind.
     pub(super) fn start(world: &Rc<World>, id: u64) {
         let disk = Rc::clone(world.disks.borrow_mut().entry(id).or_default());
-        let (replica, applied, changed) = Default::default();
-        let link = Link { id, world: Rc::clone(world), replica, applied, changed };
+        let (replica, applied, changed, down) = Default::default();
+        let link = Link { id, world: Rc::clone(world), replica, applied, changed, down };
         link.apply(match disk.borrow().applied {
             0 => usize::MAX,
             applied => applied.saturating_sub(world.below(4) as usize).max(1),
@@ -329,8 +331,10 @@ impl Host for Link {
         let leader = world.leader.get().filter(|_| world.has_majority(self.id));
         let all = Some(rules.members).filter(|all| all.contains(&self.id)).unwrap_or_default();
         let serves = |id| world.is_up(id) && world.node(id).is_some_and(|it| it.is_serving.get());
-        let down =
-            Vec::from_iter(all.iter().copied().filter(|id| leader.is_some() && !serves(*id)));
+        if leader.is_some() {
+            self.down.replace(all.iter().copied().filter(|id| !serves(*id)).collect());
+        }
+        let down = self.down.borrow().clone();
         world.oracle.borrow_mut().were_down.extend(&down);
         Members {
             all,

@@ -116,8 +116,9 @@ impl Oracle {
         let limits = self.rules(rules.since, usize::MAX).iter().filter_map(|it| it.quotas[key.0]);
         let lowest = limits.fold(u64::MAX, |lowest, it| lowest.min(it.0));
         let used = self.sum(key, |it| {
-            // The intended exception: the quota fell below ten allowances of a node that was down.
-            let is_outdated = it.highest / 100 > lowest / 10 && self.were_down.contains(&it.node);
+            // The intended exception: the quota fell to ten allowances of a node that was down.
+            let is_outdated =
+                it.highest / 100 >= (lowest / 10).max(1) && self.were_down.contains(&it.node);
             let is_excused = it.is_unannounced || self.forgiven.contains(&(key, it.node));
             *days.start() <= it.days.0 && it.days.1 <= last && !is_outdated && !is_excused
         });

@@ -91,10 +91,13 @@ fn commits_grow_with_nodes_and_time_and_no_first_request_waits() {
         println!("memory at the start, with open keys, and with usage: {memory:?}");
         assert!(totals.commits <= size * (seconds + 2), "too many commits");
         assert!(totals.oldest_count < 65 * SECOND, "a count was reported late");
+        let mut bytes = 0;
         for name in (0..count).map(|it| keys::usage(&limits.plan.id, &key(it), date_of(SUNDAY))) {
-            let usage = nodes[0].host.read(|it| it.get(&name)).ok().flatten().expect("usage");
-            assert_eq!(usage.value.days[&1].used, 2);
+            let usage = nodes[0].host.read(|it| it.pick(&name)).expect("usage");
+            assert_eq!(usage.read().expect("readable usage").days[&1].used, 2);
+            bytes += name.as_str().len() + usage.size();
         }
+        println!("{} bytes in a document and its name", bytes as u64 / count);
     });
 }
 
