@@ -1,6 +1,7 @@
 //! Measures the ledger with many nodes and keys, and without faults. All nodes share one replica.
 //!
-//! `TURNPIKE_SIMULATION_NODES`, `_KEYS` and `_RATE` (requests per second) set the size.
+//! `TURNPIKE_SIMULATION_NODES`, `_KEYS` and `_RATE` (requests per second) set the size. `_DAYS` sets
+//! the number of days in each key's usage, which grows during a month.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -27,8 +28,8 @@ use crate::usage::report::Report;
 use turnpike_catalog::usage::date_of;
 use turnpike_catalog::{Documents, Edit, Error, TestCatalog, keys};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
-use turnpike_model::rest::QuotaPeriod;
-use turnpike_model::rest::usage::OpenDay;
+use turnpike_model::rest::usage::{Day, OpenDay};
+use turnpike_model::rest::{QuotaPeriod, Usage, UsagePlanKey};
 use turnpike_observe::clock::Clock;
 
 type Node = Ledger<(u64, Rc<Cluster>), Rc<RefCell<Disk>>>;
@@ -61,6 +62,7 @@ fn commits_grow_with_nodes_and_time_and_no_first_request_waits() {
     simulate(async {
         let limits = Limits::new(trial_plan(quota((LARGE_QUOTA, QuotaPeriod::Month))));
         let (cluster, key) = (start(size, &limits).await, |number| names((0, number as usize)).1);
+        (0..count).for_each(|number| cluster.add_key(&limits.plan.id, key(number)));
         let (nodes, mut memory) = (cluster.nodes.borrow().clone(), vec![resident_memory()]);
         let requests = Vec::from_iter((0..2 * count).map(|number| {
             let node = &nodes[cluster.random.borrow_mut().random_range(1..nodes.len())];
@@ -147,6 +149,16 @@ fn resident_memory() -> Option<String> {
 }
 
 impl Cluster {
+    fn add_key(&self, plan: &UsagePlanId, key: ApiKeyId) {
+        let any =
+            |day| (day, Day { used: self.random.borrow_mut().random_range(1..1000), granted: 0 });
+        let usage =
+            Usage { days: (2..=setting("DAYS", 1) as u8).map(any).collect(), ..Usage::default() };
+        let edit = Edit::new().put(&keys::usage(plan, &key, date_of(SUNDAY)), &usage);
+        let edit = edit.put(&keys::usage_plan_key(plan, &key), &UsagePlanKey { key });
+        edit.propose().and_then(|it| self.catalog.borrow_mut().apply(&it)).expect("no conflict");
+    }
+
     fn apply(&self, edit: Edit) -> Result<u64, Error> {
         let (names, proposal) = (Vec::from_iter(edit.keys().map(str::to_owned)), edit.propose()?);
         let (result, time) = cpu_time(|| self.catalog.borrow_mut().apply(&proposal));
