@@ -174,7 +174,7 @@ def test_calls_of_connections_without_a_majority_are_not_blamed_on_callers(tmp_p
 def test_a_short_pause_of_a_node_costs_no_token_and_is_not_blamed_on_callers(tmp_path):
     with nodes(tmp_path, 2) as (first, paused):
         client, (api, url) = first.client(), keyed_api(first)
-        plan = make_plan(client, api, throttle={"rateLimit": 0.01, "burstLimit": 30})
+        plan = make_plan(client, api, throttle={"rateLimit": 0.01, "burstLimit": 1})
         # Until a new member has served a draw, it gets only probes, which cannot lose a token.
         other = make_plan(client, api, throttle={"rateLimit": 1, "burstLimit": 1})
         assert {ask(url("/pets"), make_key(client, other)[1]).status for _ in range(24)} == {200}
