@@ -135,8 +135,10 @@ def check_commands(subscriber, backup):
         assert done.stderr.count(f"warning: {INCOMPLETE}") == 1
     withheld = report.stdout.split("WITHHELD")[1].splitlines()
     assert [subscriber.plan, subscriber.key, "2"] in map(str.split, withheld)
-    line = run(node, "usage", "report", "--plan", subscriber.plan, "--output", "json").stdout
-    assert json.loads(line)["withheld"] == 2
+    lines = run(node, "usage", "report", "--plan", subscriber.plan, "--output", "json").stdout
+    assert {it["key"]: it.get("withheld") for it in map(json.loads, lines.splitlines())}[
+        subscriber.key
+    ] == 2
     assert [row["requests"] for row in json.loads(export.stdout)["usage"]] == [198]
 
 

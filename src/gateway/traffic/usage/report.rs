@@ -94,6 +94,16 @@ impl Report {
         self.previous.is_none() && !documents.exists(&keys::receipt::<Receipt>(self.id.seat))
     }
 
+    /// The part of a claim from before this report that is certain to remain after it.
+    pub(crate) fn rest_of(&self, claim: u64, plan: &UsagePlanId, key: &ApiKeyId) -> u64 {
+        let changed = self.allowances.iter().find(|(id, _)| id == plan);
+        let claim = claim.min(changed.map_or(u64::MAX, |(_, amount)| *amount));
+        let line = self.lines.iter().find(|line| line.key == *key && line.plan == *plan);
+        line.map_or(claim, |Line { counts, need, .. }| {
+            claim.saturating_sub(total(counts)).min(need.keeps.unwrap_or(u64::MAX))
+        })
+    }
+
     pub(crate) fn seat(&self) -> Seat {
         Seat { node: self.node, is_voter: self.is_voter, day: self.day, lost: None }
     }

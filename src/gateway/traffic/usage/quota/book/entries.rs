@@ -22,10 +22,11 @@ enum Entry<'a> {
     /// The plan and the key that a slot has from here on.
     Name(Slot, &'a str, &'a str),
     Count(Slot, Day, u64),
-    /// A report becomes pending, so the one before it was recorded. No entry says that earlier, because
-    /// a restarted node's copy of the catalog may lack the last receipt that it had seen.
+    /// A report becomes pending, so the one before it was recorded.
     Report(Cow<'a, Report>),
     Declined,
+    /// In a snapshot: the contents of the last settled report.
+    Settled(Cow<'a, Report>),
 }
 
 impl Entry<'_> {
@@ -59,6 +60,7 @@ impl Book {
                     book.begin(Arc::new(report.into_owned()), Vec::new(), true);
                 }
                 Entry::Declined => book.settle(true),
+                Entry::Settled(report) => book.last_report = Some(Arc::new(report.into_owned())),
             }
         }
         let tallies = book.tallies.iter().map(|(_, it)| it).filter(|it| !it.unreported.is_empty());
@@ -86,6 +88,9 @@ impl Book {
         self.entries.clear();
         self.is_snapshot = true;
         Entry::Start(self.seat, self.last).append_to(&mut self.entries);
+        if let Some(report) = &self.last_report {
+            Entry::Settled(Cow::Borrowed(report)).append_to(&mut self.entries);
+        }
         for slot in BTreeSet::from_iter(self.queue.values().map(|(slot, _)| *slot)) {
             self.write_name(slot);
             for (day, amount) in self.tallies[slot].unreported.clone() {

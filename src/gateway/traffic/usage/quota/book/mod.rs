@@ -54,12 +54,14 @@ pub(super) struct Book {
 
     /// Increases when all permits become stale.
     epoch: u64,
-    /// The commit as of which the next three fields were read.
+    /// The commit as of which the next four fields were read.
     index: Option<u64>,
     today: Day,
     seats: (Option<u64>, Seats),
-    /// Whether the catalog has exactly the reports that were subtracted from the tallies.
+    /// Whether the catalog has the reports that were subtracted from the tallies, and no later one.
     is_in_step: bool,
+    /// Whether it lacks the last of them. After a restart, the last commit needs a majority again.
+    is_behind: bool,
     /// The plans whose allowances need a check; `None` for all.
     unchecked: Option<BTreeSet<UsagePlanId>>,
 
@@ -70,6 +72,7 @@ pub(super) struct Book {
     /// All tickets up to this one are urgent too.
     urgent_through: Ticket,
     last: Option<ReportId>,
+    last_report: Option<Arc<Report>>,
     pending: Option<Pending>,
     /// Number of reports and leases whose outcome this process has seen.
     pub(super) settled: u64,

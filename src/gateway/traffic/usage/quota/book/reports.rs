@@ -294,6 +294,7 @@ impl Book {
             self.recovered = Vec::new();
         }
         (self.last, self.settled) = (Some(report.id), self.settled + 1);
+        self.last_report = Some(report);
         self.signals.progress.notify_waiters();
     }
 

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use super::{Book, Permit, Slot};
 use crate::usage::host::Members;
 use crate::usage::quota::claims::{has_room_again, spare_beside_old_nodes};
-use crate::usage::report::{MAX_LINES, total};
+use crate::usage::report::{MAX_LINES, ReportId, total};
 use turnpike_catalog::usage::{Account, Allowances, Lease, Seats, Terms};
 use turnpike_catalog::{Document, Documents, Edit, Error, Key, keys};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
@@ -33,10 +33,13 @@ impl Book {
         if revision != self.seats.0 {
             self.seats = (revision, seats.and_then(|it| it.read().ok()).unwrap_or_default());
         }
-        let is_in_step =
-            self.last.is_some_and(|it| it.seat == self.seat && it.receipt(documents).is_some())
-                && !self.pending.as_ref().is_some_and(|pending| pending.report.is_last);
-        if std::mem::replace(&mut self.is_in_step, is_in_step) != is_in_step {
+        let is_latest = |id: ReportId| id.seat == self.seat && id.receipt(documents).is_some();
+        let last_report = self.last_report.as_ref().filter(|report| Some(report.id) == self.last);
+        let is_behind = last_report.and_then(|report| report.previous).is_some_and(is_latest);
+        let is_in_step = (is_behind || self.last.is_some_and(is_latest))
+            && !self.pending.as_ref().is_some_and(|pending| pending.report.is_last);
+        if (self.is_in_step, self.is_behind) != (is_in_step, is_behind) {
+            (self.is_in_step, self.is_behind) = (is_in_step, is_behind);
             self.plans_changed(None);
         }
     }
@@ -227,6 +230,9 @@ impl Book {
             && documents.exists(&keys::usage_plan_key(&terms.plan, &tally.key))
             && (is_deducted || !self.members.is_mixed);
         let usable = if is_usable { lease.map_or(allowance, |lease| lease.amount) } else { 0 };
+        let missing = self.last_report.as_ref().filter(|_| self.is_behind);
+        let usable =
+            missing.map_or(usable, |report| report.rest_of(usable, &tally.plan, &tally.key));
         let usable = usable.min(tally.ceiling.unwrap_or(u64::MAX));
         let of_period = tally.unreported.iter().filter(|(day, _)| *day >= terms.first_day);
         let unclaimed = position.remaining - position.withheld;
