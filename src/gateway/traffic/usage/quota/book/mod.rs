@@ -71,6 +71,10 @@ pub(super) struct Book {
     urgent: BTreeSet<Ticket>,
     /// All tickets up to this one are urgent too.
     urgent_through: Ticket,
+    /// The keys without headroom. They are in the next regular report, however long the queue is.
+    spent: BTreeSet<Ticket>,
+    /// The lines by which regular reports have exceeded their average.
+    recent_lines: usize,
     last: Option<ReportId>,
     last_report: Option<Arc<Report>>,
     pending: Option<Pending>,
@@ -257,6 +261,8 @@ impl Book {
         if permit.headroom < permit.low || self.busy.is_none() {
             (permit.low, self.busy) = (0, Some(Instant::now()));
             self.hurry(ticket);
+        } else if permit.headroom == 0 {
+            self.spent.insert(ticket);
         }
     }
 

@@ -14,9 +14,9 @@ use turnpike_catalog::usage::SeatId;
 use turnpike_catalog::{Documents, keys};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
 
-/// Number of keys in a regular report. Each line rewrites a document on all nodes, so further keys
-/// collect more requests first.
-const REGULAR_LINES: usize = 500;
+/// Average number of keys in a regular report, after a burst of [`MAX_LINES`]. Each line rewrites a
+/// document on all nodes, so further keys collect more requests first.
+const REGULAR_LINES: usize = 100;
 /// Time after which a count is reported, however many keys are in use.
 const MAX_AGE: Duration = Duration::from_secs(60);
 /// Time without counts after which a report says that the node is idle.
@@ -194,16 +194,20 @@ impl Book {
             }
         }
         let mut chosen = BTreeSet::from_iter(chosen.into_iter().take(room));
+        if is_regular {
+            self.recent_lines = self.recent_lines.saturating_sub(REGULAR_LINES);
+            self.urgent.append(&mut self.spent);
+        }
         chosen.extend(self.urgent.iter().take(room - chosen.len()));
         // An urgent report takes a short queue along, which saves the next regular one.
-        let is_regular = is_regular || !chosen.is_empty() && self.queue.len() <= REGULAR_LINES / 5;
-        if self.is_leaving {
+        if self.is_leaving || !chosen.is_empty() && self.queue.len() <= REGULAR_LINES {
             self.urgent_through = self.last_ticket;
         } else if is_regular {
-            let now = Instant::now();
+            let (now, lines) =
+                (Instant::now(), self.queue.len().min(MAX_LINES - self.recent_lines));
+            self.recent_lines += lines;
             let queue = self.queue.iter().enumerate();
-            let due =
-                queue.take_while(|(at, (_, it))| *at < REGULAR_LINES || now - it.1 >= MAX_AGE);
+            let due = queue.take_while(|(at, (_, it))| *at < lines || now - it.1 >= MAX_AGE);
             self.urgent_through = due.fold(self.urgent_through, |last, (_, (it, _))| last.max(*it));
         }
         let due = self.queue.range(..=self.urgent_through).map(|(ticket, _)| ticket);
@@ -339,6 +343,7 @@ impl Book {
     fn dequeue(&mut self, tickets: Vec<Ticket>) {
         for ticket in tickets {
             self.urgent.remove(&ticket);
+            self.spent.remove(&ticket);
             if let Some((slot, _)) = self.queue.remove(&ticket) {
                 self.release(slot);
                 self.signals.urgent.notify_one();
