@@ -78,7 +78,8 @@ impl Terms {
             let (is_lost, is_down) = (seat.lost.is_some(), is_down(seat));
             let allowance = match (recorded(id), outdated) {
                 (amount, Some((largest, limit)))
-                    if is_down && amount > limit / ALLOWANCE_DIVISOR =>
+                    if amount > limit / ALLOWANCE_DIVISOR
+                        && (is_lost || is_down && amount >= limit / OUTDATED_DIVISOR) =>
                 {
                     limit / ALLOWANCE_DIVISOR / (largest / amount)
                 }
@@ -107,5 +108,31 @@ impl Terms {
     /// A seat's allowance for each key.
     pub fn allowance(&self, seat: SeatId) -> u64 {
         self.shares.get(&seat).map_or(0, |share| share.allowance)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn only_a_tenfold_cut_shrinks_the_allowance_of_a_silent_seat() {
+        let quota = json!({"limit": 1000, "offset": 0, "period": "DAY", "since": 0});
+        let plan = json!({"id": "p", "name": "p", "created": 0, "quota": quota});
+        let plan = serde_json::from_value(plan).expect("a plan");
+        let seat = |node, lost| (node, Seat { node, is_voter: false, day: 9, lost });
+        let seats = Seats([seat(1, Some(9)), seat(2, None), seat(3, None)].into());
+        // The allowances of a lost, a silent and a serving seat.
+        for (recorded, expected) in [
+            ([20, 20, 20], [20, 20, 20]),
+            ([200, 100, 200], [10, 5, 200]),
+            ([u64::MAX, 20, 10], [10, 20, 10]),
+        ] {
+            let terms =
+                Terms::new(&plan, 9, &seats, &Allowances((1..).zip(recorded).collect()), &[2]);
+            assert_eq!([1, 2, 3].map(|seat| terms.allowance(seat)), expected, "{recorded:?}");
+        }
     }
 }
