@@ -19,6 +19,7 @@ use turnpike_cluster::{BlobError, BlobId, Cluster};
 
 use super::shared::Shared;
 use super::{origins, throttling};
+use turnpike_catalog::usage::INCOMPLETE;
 use turnpike_catalog::{Catalog, SecretMismatch, keys};
 use turnpike_control::listener;
 use turnpike_control::wire::{Answer, Call, Error};
@@ -42,9 +43,10 @@ pub(super) async fn send(shared: &Shared, call: &Call) -> Result<HttpResponse, E
     let made = u64::try_from(shared.clock.seconds()).unwrap_or_default();
     let usage = shared.control.catalog.usage_for_backup(shared.clock.seconds()).await;
     // An unreadable document must not prevent a backup.
-    let (usage, gaps) = usage
-        .inspect_err(|error| tracing::warn!(%error, "failed to collect the usage for a backup"))
-        .unwrap_or_default();
+    let (usage, warning) = match usage {
+        Ok((usage, gaps)) => (usage, gaps.warning()),
+        Err(error) => (Vec::new(), Some(format!("{INCOMPLETE}. Collecting it failed: {error}."))),
+    };
     let backup = shared.cluster.backup_with(made, format, usage).await.map_err(|error| match error {
         BackupError::Read(_) => Error::unavailable(error_chain(&error)),
         BackupError::Restoring => Error::conflict(error.to_string()),
@@ -61,7 +63,7 @@ pub(super) async fn send(shared: &Shared, call: &Call) -> Result<HttpResponse, E
         documents = backup.header().documents,
         "sending a backup"
     );
-    let headers = Vec::from_iter(gaps.warning().map(|warning| ("x-turnpike-warning", warning)));
+    let headers = Vec::from_iter(warning.map(|warning| ("x-turnpike-warning", warning)));
     let answer = Answer { content_type: "application/octet-stream", headers, ..Answer::empty(200) };
     let body = BodyStream::new(Box::pin(pieces(backup)));
     Ok(listener::respond(answer).set_body(body).map_into_boxed_body())
