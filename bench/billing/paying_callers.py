@@ -10,7 +10,7 @@ import random
 import sys
 import tempfile
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any, NamedTuple
 
 from conftest import Node, nodes
@@ -95,10 +95,10 @@ class Market:
         return [request.result() for request in sent]
 
     def bill(self) -> Figures:
-        served = sum(
+        served: collections.Counter[str] = sum(
             (plan.served for plan in self.plans.values()), collections.Counter()
         )
-        billed = sum(
+        billed: collections.Counter[str] = sum(
             (plan.billed() for plan in self.plans.values()), collections.Counter()
         )
         return {
@@ -218,7 +218,7 @@ def lowered(directory: str, options: argparse.Namespace) -> Figures:
         return summary(market.send(cluster, 1200, 100)) | market.bill()
 
 
-ROWS = {
+ROWS: dict[str, Callable[[str, argparse.Namespace], Figures]] = {
     "kill-one": functools.partial(kill, 1),
     "kill-all": functools.partial(kill, 3),
     "3-nodes": functools.partial(steady, 3, 150),
