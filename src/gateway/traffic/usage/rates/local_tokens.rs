@@ -37,7 +37,7 @@ pub enum Shortage {
     Cluster,
 }
 
-/// What a rate limit applies to.
+/// The subject of a rate limit.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) enum Subject {
     /// A stage, a route or the account.
@@ -75,7 +75,7 @@ pub(crate) struct LocalTokens {
     reserve: RefillTime,
     /// Requests that have passed on the reserve since the last draw, and the time of the first.
     reserve_use: (u64, u64),
-    /// What the node knows from its draws. Most keys never draw, and need no memory for this.
+    /// The results of the node's draws. Most keys never draw, and need no memory for this.
     draws: Option<Box<Draws>>,
     /// The latest known level of the shared bucket, and its time.
     level: (f64, u64),

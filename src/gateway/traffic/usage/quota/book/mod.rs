@@ -112,7 +112,7 @@ struct Tally {
     gives_up: bool,
 }
 
-/// What the catalog allows a key, less what was admitted since.
+/// A key's limits from the catalog, reduced by the amounts admitted since they were read.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Permit {
     /// The book's epoch, unless the permit is stale.
@@ -159,7 +159,7 @@ struct Waiting {
     room: Arc<WaitingRoom>,
 }
 
-/// What the requests that wait for one key share.
+/// The shared state of the requests that wait for one key.
 #[derive(Default)]
 pub(super) struct WaitingRoom {
     /// Signals a change of the permit.
