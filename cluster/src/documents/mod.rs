@@ -154,7 +154,9 @@ impl Documents {
                 let at = all.binary_search_by(|(known, _)| (**known).cmp(key)).ok()?;
                 Some(all[at].1.clone())
             };
-            if let Some(all) = self.unpacked.get(&page.number) {
+            if !packed.is_compressed() {
+                return packed.find(key)?;
+            } else if let Some(all) = self.unpacked.get(&page.number) {
                 return search(all);
             } else if let Some(run) = self.decompressed.get(&page.number) {
                 return run.find(key)?;

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use super::run::{Entry, Run};
+use super::run::Run;
 use super::{Document, KeyedDocument};
 use crate::Index;
 
@@ -29,11 +29,8 @@ pub(super) struct Page {
 impl Page {
     /// Packs documents into a page.
     pub(super) fn pack(number: u64, documents: &[KeyedDocument]) -> Self {
-        let entries: Vec<Entry> = documents
-            .iter()
-            .map(|(key, document)| (Arc::clone(key), Some(document.clone())))
-            .collect();
-        Self { number, packed: Run::pack(&entries), fresh: Run::default(), len: entries.len() }
+        let packed = Run::write(documents.iter().map(|(key, document)| (&**key, Some(document))));
+        Self { number, packed: packed.pack(), fresh: Run::default(), len: documents.len() }
     }
 
     /// The number of documents.
@@ -84,16 +81,9 @@ impl Page {
     /// Writes or removes a document. `existed` tells whether it is in the page.
     pub(super) fn set(&mut self, key: &Arc<str>, document: Option<Document>, existed: bool) {
         self.len = self.len + usize::from(document.is_some()) - usize::from(existed);
-        let mut entries = self.fresh.entries();
-        let is_packed = self.packed.may_have(key);
-        match entries.binary_search_by(|(known, _)| known.cmp(key)) {
-            // There is no packed document that would have to be hidden.
-            Ok(at) if document.is_none() && !is_packed => drop(entries.remove(at)),
-            Ok(at) => entries[at].1 = document,
-            Err(_) if document.is_none() && !is_packed => return,
-            Err(at) => entries.insert(at, (Arc::clone(key), document)),
-        }
-        self.fresh = Run::write(&entries);
+        // A removal needs an entry only if it has to hide a packed document.
+        let keeps_removal = document.is_none() && self.packed.may_have(key);
+        self.fresh = self.fresh.with(key, document.as_ref(), keeps_removal);
     }
 
     /// The packed documents, in the order of keys.

@@ -1,9 +1,11 @@
 //! A run of neighbouring documents as bytes: each key without the prefix that it shares with the
-//! one before, and all of it compressed if that makes it smaller.
+//! one before, and all of it compressed if that makes it much smaller. The first key of each block
+//! is complete, and the offsets of the blocks follow the entries, so a lookup decodes only one block.
 //!
 //! A search decompresses all runs, so they use the C library, which is several times as fast as the
 //! memory-safe decoder for the network. It only ever reads what it has written.
 
+use std::hash::BuildHasher;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -13,11 +15,16 @@ use crate::Index;
 
 /// Usual size of the lengths and the revision of an entry, in bytes.
 const NUMBERS_SIZE: usize = 8;
+/// Number of entries in a block.
+const BLOCK: usize = 16;
 /// Approximate memory of a run beside its bytes and marks, with its share of the map of pages.
 const OVERHEAD: usize = 160;
 
 /// A document that was written, or the key of one that was removed.
 pub(super) type Entry = (Arc<str>, Option<Document>);
+
+/// The revision and the value of an encoded entry; `None` for a removal.
+type Content<'a> = Option<(Index, &'a [u8])>;
 
 /// Documents in the order of their keys. Immutable.
 #[derive(Clone, Default)]
@@ -32,57 +39,61 @@ pub(super) struct Run {
 }
 
 impl Run {
-    /// Creates a run that is rarely read: compressed.
-    pub(super) fn pack(entries: &[Entry]) -> Self {
-        let mut run = Self::write(entries);
-        let packed = lz4::block::compress(&run.bytes, None, false).ok();
-        if let Some(packed) = packed.filter(|packed| packed.len() < run.bytes.len()) {
-            run.unpacked = u32::try_from(run.bytes.len()).ok();
-            run.bytes = packed.into_boxed_slice().into();
+    /// Creates a run that is not compressed.
+    pub(super) fn write<'a>(
+        entries: impl Iterator<Item = (&'a str, Option<&'a Document>)> + Clone,
+    ) -> Self {
+        let sizes = entries.clone().map(|(key, document)| {
+            NUMBERS_SIZE + key.len() + document.map_or(0, |document| document.value.len())
+        });
+        let mut output = Output::with_capacity(sizes.sum(), entries.size_hint().0);
+        for (key, document) in entries {
+            output.push(key.as_bytes(), mark(key), document.map(|it| (it.revision, &*it.value)));
         }
-        run
+        output.finish()
     }
 
-    /// Creates a run that is soon replaced: not compressed.
-    pub(super) fn write(entries: &[Entry]) -> Self {
-        let size = |(key, document): &Entry| {
-            NUMBERS_SIZE + key.len() + document.as_ref().map_or(0, |document| document.value.len())
-        };
-        let mut bytes = Vec::with_capacity(entries.iter().map(size).sum());
-        let (mut before, mut revision) = ("", 0);
-        for (key, document) in entries {
-            let shared =
-                key.bytes().zip(before.bytes()).take_while(|(one, other)| one == other).count();
-            number(&mut bytes, shared as u64);
-            text(&mut bytes, &key.as_bytes()[shared..]);
-            match document {
-                // Neighbours are often written by the same commit.
-                Some(Document { revision: own, value }) => {
-                    let change = own.wrapping_sub(revision) as i64;
-                    number(&mut bytes, ((change << 1) ^ (change >> 63)) as u64 + 1);
-                    text(&mut bytes, value);
-                    revision = *own;
-                }
-                None => number(&mut bytes, 0),
+    /// A copy with one more entry, which replaces any other one with its key. If `keeps_removal` is
+    /// false, a removal leaves no entry.
+    pub(super) fn with(&self, key: &str, document: Option<&Document>, keeps_removal: bool) -> Self {
+        let (bytes, content) = (self.unpack(), document.map(|it| (it.revision, &*it.value)));
+        let added = NUMBERS_SIZE + key.len() + content.map_or(0, |(_, value)| value.len());
+        let mut output = Output::with_capacity(bytes.len() + added, self.len() + 1);
+        let mut input = Input::new(&bytes, 0);
+        let mut is_missing = content.is_some() || keeps_removal;
+        for known in &*self.marks {
+            let former = input.entry();
+            let order = input.key.as_slice().cmp(key.as_bytes());
+            if order.is_ge() && std::mem::take(&mut is_missing) {
+                output.push(key.as_bytes(), mark(key), content);
             }
-            before = key;
+            if order.is_ne() {
+                output.push(&input.key, *known, former);
+            }
         }
-        let newest =
-            entries.iter().filter_map(|(_, document)| Some(document.as_ref()?.revision)).max();
-        Self {
-            bytes: bytes.into_boxed_slice().into(),
-            unpacked: None,
-            marks: entries.iter().map(|(key, _)| mark(key)).collect(),
-            newest: newest.unwrap_or_default(),
+        if is_missing {
+            output.push(key.as_bytes(), mark(key), content);
         }
+        output.finish()
+    }
+
+    /// Compresses a run that is rarely read. If that saves little, as with hashes, lookups are spared
+    /// the decompression.
+    pub(super) fn pack(mut self) -> Self {
+        let packed = lz4::block::compress(&self.bytes, None, false).ok();
+        if let Some(packed) = packed.filter(|packed| packed.len() < self.bytes.len() / 8 * 7) {
+            self.unpacked = u32::try_from(self.bytes.len()).ok();
+            self.bytes = packed.into_boxed_slice().into();
+        }
+        self
     }
 
     /// Decodes all entries. Their values share the memory that they are decoded from.
     pub(super) fn entries(&self) -> Vec<Entry> {
         let bytes = self.unpack();
-        let mut input = Input::new(&bytes);
+        let mut input = Input::new(&bytes, 0);
         let entry = |_| {
-            let document = input.entry().map(|value| input.document(&bytes, value));
+            let document = document(&bytes, input.entry());
             let key = std::str::from_utf8(&input.key).expect("keys were written as UTF-8");
             (Arc::from(key), document)
         };
@@ -92,14 +103,24 @@ impl Run {
     /// Decodes the entry with a key, without the cost of building the others.
     pub(super) fn find(&self, key: &str) -> Option<Option<Document>> {
         let (bytes, wanted) = (self.unpack(), mark(key));
-        let mut input = Input::new(&bytes);
-        for mark in &*self.marks {
-            let value = input.entry();
-            if *mark == wanted && input.key == key.as_bytes() {
-                return Some(value.map(|value| input.document(&bytes, value)));
+        let offsets = &bytes[bytes.len() - size_of::<u32>() * self.len().div_ceil(BLOCK)..];
+        for (marks, offset) in self.marks.chunks(BLOCK).zip(offsets.as_chunks().0) {
+            if !marks.contains(&wanted) {
+                continue;
+            }
+            let mut input = Input::new(&bytes, u32::from_le_bytes(*offset) as usize);
+            for mark in marks {
+                let content = input.entry();
+                if *mark == wanted && input.key == key.as_bytes() {
+                    return Some(document(&bytes, content));
+                }
             }
         }
         None
+    }
+
+    pub(super) fn is_compressed(&self) -> bool {
+        self.unpacked.is_some()
     }
 
     /// The same run without compression.
@@ -153,50 +174,88 @@ impl Run {
 }
 
 fn mark(key: &str) -> u16 {
-    crc32fast::hash(key.as_bytes()) as u16
+    foldhash::fast::FixedState::default().hash_one(key) as u16
 }
 
-/// Writes a number as a varint: seven bits per byte, the lowest first.
-fn number(bytes: &mut Vec<u8>, mut number: u64) {
-    while number >= 0x80 {
-        bytes.push(number as u8 | 0x80);
-        number >>= 7;
+fn document(owner: &Bytes, content: Content<'_>) -> Option<Document> {
+    content.map(|(revision, value)| Document { revision, value: owner.slice_ref(value) })
+}
+
+/// Encodes entries that arrive in the order of their keys.
+struct Output {
+    bytes: Vec<u8>,
+    marks: Vec<u16>,
+    offsets: Vec<u8>,
+    /// The key that was written last.
+    key: Vec<u8>,
+    newest: Index,
+}
+
+impl Output {
+    fn with_capacity(bytes: usize, entries: usize) -> Self {
+        let (bytes, marks) = (Vec::with_capacity(bytes), Vec::with_capacity(entries));
+        Self { bytes, marks, offsets: Vec::new(), key: Vec::new(), newest: 0 }
     }
-    bytes.push(number as u8);
+
+    fn push(&mut self, key: &[u8], mark: u16, content: Content<'_>) {
+        if self.marks.len().is_multiple_of(BLOCK) {
+            self.offsets.extend((self.bytes.len() as u32).to_le_bytes());
+            self.key.clear();
+        }
+        self.marks.push(mark);
+        let shared = key.iter().zip(&self.key).take_while(|(one, other)| one == other).count();
+        self.key.truncate(shared);
+        self.key.extend_from_slice(&key[shared..]);
+        self.number(shared as u64);
+        self.number((key.len() - shared) as u64);
+        self.bytes.extend_from_slice(&key[shared..]);
+        let Some((revision, value)) = content else { return self.number(0) };
+        self.number(value.len() as u64 + 1);
+        self.number(revision);
+        self.bytes.extend_from_slice(value);
+        self.newest = self.newest.max(revision);
+    }
+
+    /// Writes a number as a varint: seven bits per byte, the lowest first.
+    #[inline]
+    fn number(&mut self, mut number: u64) {
+        while number >= 0x80 {
+            self.bytes.push(number as u8 | 0x80);
+            number >>= 7;
+        }
+        self.bytes.push(number as u8);
+    }
+
+    fn finish(mut self) -> Run {
+        self.bytes.append(&mut self.offsets);
+        let bytes = self.bytes.into_boxed_slice().into();
+        Run { bytes, unpacked: None, marks: self.marks.into(), newest: self.newest }
+    }
 }
 
-fn text(bytes: &mut Vec<u8>, text: &[u8]) {
-    number(bytes, text.len() as u64);
-    bytes.extend_from_slice(text);
-}
-
-/// Reads what [`Run::write`] wrote.
+/// Reads what an [`Output`] wrote.
 struct Input<'a> {
     bytes: &'a [u8],
     at: usize,
-    /// The key and the revision that were read last.
+    /// The key that was read last.
     key: Vec<u8>,
-    revision: Index,
 }
 
 impl<'a> Input<'a> {
-    fn new(bytes: &'a [u8]) -> Self {
-        Self { bytes, at: 0, key: Vec::new(), revision: 0 }
+    /// Starts at the offset of a block.
+    fn new(bytes: &'a [u8], at: usize) -> Self {
+        Self { bytes, at, key: Vec::new() }
     }
 
-    /// Advances to the next entry, and returns its value unless it is a removal.
+    /// Advances to the next entry.
     #[inline]
-    fn entry(&mut self) -> Option<&'a [u8]> {
-        let (shared, rest) = (self.number() as usize, self.text());
-        self.key.truncate(shared);
+    fn entry(&mut self) -> Content<'a> {
+        let (shared, length) = (self.number(), self.number());
+        let rest = self.take(length);
+        self.key.truncate(shared as usize);
         self.key.extend_from_slice(rest);
-        let change = self.number().checked_sub(1)?;
-        self.revision = self.revision.wrapping_add((change >> 1) ^ (change & 1).wrapping_neg());
-        Some(self.text())
-    }
-
-    fn document(&self, owner: &Bytes, value: &[u8]) -> Document {
-        Document { revision: self.revision, value: owner.slice_ref(value) }
+        let length = self.number().checked_sub(1)?;
+        Some((self.number(), self.take(length)))
     }
 
     #[inline]
@@ -214,10 +273,10 @@ impl<'a> Input<'a> {
     }
 
     #[inline]
-    fn text(&mut self) -> &'a [u8] {
-        let length = self.number() as usize;
-        self.at += length;
-        &self.bytes[self.at - length..self.at]
+    fn take(&mut self, length: u64) -> &'a [u8] {
+        let start = self.at;
+        self.at += length as usize;
+        &self.bytes[start..self.at]
     }
 }
 
@@ -234,6 +293,10 @@ mod tests {
         )
     }
 
+    fn write(entries: &[Entry]) -> Run {
+        Run::write(entries.iter().map(|(key, document)| (&**key, document.as_ref())))
+    }
+
     #[test]
     fn neighbours_that_are_alike_are_small() {
         let entries: Vec<Entry> = (0..100)
@@ -244,7 +307,7 @@ mod tests {
                 )
             })
             .collect();
-        let (plain, packed) = (Run::write(&entries), Run::pack(&entries));
+        let (plain, packed) = (write(&entries), write(&entries).pack());
         assert!(
             packed.bytes.len() * 5 < plain.bytes.len(),
             "{} of {}",
@@ -259,7 +322,7 @@ mod tests {
     fn most_keys_that_are_not_there_are_known_not_to_be() {
         let entries: Vec<Entry> =
             (0..100).map(|number| entry(&format!("{number}"), Some((1, vec![])))).collect();
-        let run = Run::pack(&entries);
+        let run = write(&entries).pack();
         assert!(entries.iter().all(|(key, _)| run.may_have(key)));
         let wrong = (100..10_100).filter(|number| run.may_have(&format!("{number}"))).count();
         assert!(wrong < 100, "{wrong}");
@@ -273,13 +336,32 @@ mod tests {
             ),
         ) {
             let entries: Vec<Entry> = all.into_iter().map(|(key, document)| entry(&key, document)).collect();
-            prop_assert_eq!(&Run::write(&entries).entries(), &entries);
-            prop_assert_eq!(&Run::pack(&entries).entries(), &entries);
-            let run = Run::pack(&entries).decompressed();
+            prop_assert_eq!(&write(&entries).entries(), &entries);
+            prop_assert_eq!(&write(&entries).pack().entries(), &entries);
+            let run = write(&entries).pack().decompressed();
             for (key, document) in entries {
                 prop_assert_eq!(run.find(&key), Some(document));
                 prop_assert_eq!(run.find(&format!("{key}z")), None);
             }
+        }
+
+        #[test]
+        fn single_writes_make_the_same_run(
+            writes in proptest::collection::vec(
+                ("[a-c]{0,4}", proptest::option::of((any::<Index>(), proptest::collection::vec(any::<u8>(), 0..9))), any::<bool>()), 0..90,
+            ),
+        ) {
+            let (mut run, mut model) = (Run::default(), std::collections::BTreeMap::new());
+            for (key, document, keeps_removal) in writes {
+                let (key, document) = entry(&key, document);
+                run = run.with(&key, document.as_ref(), keeps_removal);
+                match document {
+                    None if !keeps_removal => model.remove(&key),
+                    document => model.insert(key, document),
+                };
+            }
+            let expected = write(&Vec::from_iter(model));
+            prop_assert_eq!((run.bytes, run.marks, run.newest), (expected.bytes, expected.marks, expected.newest));
         }
     }
 }
