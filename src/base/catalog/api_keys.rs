@@ -1,7 +1,7 @@
 //! The edits of API keys and their memberships in usage plans. Management operations, token holders
 //! and the customers of portals all use them.
 
-use super::{Catalog, Documents, Edit, Error, Stored, keys};
+use super::{Catalog, Documents, Edit, EncodedDocument, Error, Stored, keys};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
 use turnpike_model::rest::{ApiKey, ApiStage, UsagePlan, UsagePlanKey};
 
@@ -63,8 +63,18 @@ impl Catalog {
 impl Documents<'_> {
     /// Returns the plans that a key is in.
     pub fn plans_of(&self, key: &ApiKey) -> Result<Vec<Stored<UsagePlan>>, Error> {
+        self.encoded_plans_of(key)
+            .map(|(_, plan)| Ok(Stored { revision: plan.revision(), value: plan.read()? }))
+            .collect()
+    }
+
+    /// Like [`Self::plans_of`], without decoding the plans.
+    pub fn encoded_plans_of<'a>(
+        &self,
+        key: &'a ApiKey,
+    ) -> impl Iterator<Item = (&'a UsagePlanId, EncodedDocument<UsagePlan>)> {
         let joined = key.plans.iter().filter(|id| self.exists(&keys::usage_plan_key(id, &key.id)));
-        joined.filter_map(|id| self.get(&keys::usage_plan(id)).transpose()).collect()
+        joined.filter_map(|id| Some((id, self.pick(&keys::usage_plan(id))?)))
     }
 
     /// Returns the edit by which a key joins a plan, and updates `key.plans`. `others` are plans that

@@ -37,7 +37,7 @@ pub(super) struct Part<'a>(&'a str);
 impl fmt::Display for Part<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut rest = self.0;
-        while let Some(at) = rest.find(['/', '%']) {
+        while let Some(at) = rest.bytes().position(|byte| matches!(byte, b'/' | b'%')) {
             let (before, from) = rest.split_at(at);
             f.write_str(before)?;
             // A percent sign is escaped only where it would otherwise be read as an escape.

@@ -107,9 +107,14 @@ pub fn leases<T>(plan: &UsagePlanId, key: &ApiKeyId) -> Key<T> {
     Key::new(format!("usage/{}/{}/@leases", part(plan), part(key)))
 }
 
+/// Whether a document has counts or permissions of the usage ledger.
+pub fn is_usage(key: &str) -> bool {
+    key.starts_with("usage/")
+}
+
 /// Whether a document is about the seats of this cluster's nodes. It means nothing in another cluster.
 pub fn is_usage_permission(key: &str) -> bool {
-    key.starts_with("usage/") && key.contains("/@")
+    is_usage(key) && key.contains("/@")
 }
 
 /// Beginnings of the keys of all documents that nodes write when keys with a quota are used.

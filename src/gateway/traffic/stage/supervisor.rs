@@ -105,40 +105,43 @@ impl StageSupervisor {
 
     /// Brings everything up to date that a commit has changed.
     async fn follow(&mut self, changed: &Changed) {
-        if changed.keys.iter().any(|key| keys::is_waf(&key.key)) {
+        let (usage, others): (Vec<&str>, Vec<&str>) =
+            changed.keys.iter().map(|key| &*key.key).partition(|key| keys::is_usage(key));
+        if others.iter().any(|key| keys::is_waf(key)) {
             self.compile_all(self.web_acls.reload(&self.catalog)).await;
         }
         let (throttling, origins) = (keys::throttling(), keys::origins());
-        for key in changed.keys.iter() {
-            let stage = keys::parse_stage(&key.key).or_else(|| keys::parse_api_stage(&key.key));
+        for &key in &others {
+            let stage = keys::parse_stage(key).or_else(|| keys::parse_api_stage(key));
             if let Some((api, stage)) = stage {
                 self.refresh(api, stage).await;
-            } else if let Some(api) = keys::parse_api(&key.key) {
+            } else if let Some(api) = keys::parse_api(key) {
                 self.refresh_tags(&api).await;
                 self.refresh_api(api);
-            } else if let Some(api) = keys::parse_rest_api(&key.key) {
+            } else if let Some(api) = keys::parse_rest_api(key) {
                 self.refresh_tags(&api).await;
-            } else if let Some(id) = keys::parse_certificate(&key.key) {
+            } else if let Some(id) = keys::parse_certificate(key) {
                 self.refresh_certificate(id).await;
-            } else if *key.key == *origins.as_str()
-                || *key.key == *throttling.as_str() && self.throttles.reload(&self.catalog)
+            } else if key == origins.as_str()
+                || key == throttling.as_str() && self.throttles.reload(&self.catalog)
             {
                 self.compile_all(self.actors.keys().cloned().collect::<Vec<_>>()).await;
             }
         }
-        for (api, stage) in changed.keys.iter().filter_map(|key| keys::parse_flushes(&key.key)) {
+        for (api, stage) in others.iter().filter_map(|key| keys::parse_flushes(key)) {
             self.flush(&(api, stage)).await;
         }
         for listener in &self.listeners {
-            changed.keys.iter().for_each(|key| listener.changed(&key.key));
+            others.iter().for_each(|key| listener.changed(key));
+            usage.iter().for_each(|key| listener.usage_changed(key));
         }
-        let names = changed.keys.iter().filter_map(|key| keys::parse_domain_name(&key.key));
+        let names = others.iter().filter_map(|key| keys::parse_domain_name(key));
         for name in names.collect::<BTreeSet<_>>() {
             self.refresh_name(name);
         }
         // The key of a deleted association does not spell out its domain name's label.
         let associations = keys::access_associations();
-        if changed.keys.iter().any(|key| key.key.starts_with(associations.as_str())) {
+        if others.iter().any(|key| key.starts_with(associations.as_str())) {
             self.load_names();
         }
         self.report(changed.index);

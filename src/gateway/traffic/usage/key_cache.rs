@@ -1,9 +1,9 @@
 //! The API keys that a worker has seen. Each worker has a cache of its own, so nothing is locked.
 
 use std::cell::RefCell;
-use std::collections::HashMap;
 use std::sync::Arc;
 
+use foldhash::HashMap;
 use smallvec::SmallVec;
 
 use super::keys::enrollment::{Enrollment, Holder, NotEnrolled};
@@ -38,7 +38,7 @@ struct Known {
 impl KeyCache {
     /// An empty cache.
     pub fn new(registry: PlanRegistry) -> Self {
-        let known = RefCell::new(Known { keys: HashMap::new(), limit: MIN_KEYS });
+        let known = RefCell::new(Known { keys: HashMap::default(), limit: MIN_KEYS });
         Self { registry, known, enrollment: Enrollment::default() }
     }
 

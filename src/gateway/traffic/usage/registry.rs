@@ -1,6 +1,5 @@
 //! The usage plans and API keys that are in use on one node, kept in step with the catalog.
 
-use std::collections::HashMap;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
@@ -8,6 +7,7 @@ use std::time::Duration;
 
 use actix::{Actor, Addr, Arbiter, ArbiterHandle};
 use actix_web::rt::spawn;
+use foldhash::HashMap;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -23,7 +23,7 @@ use super::limits::Limits;
 use super::peers;
 use super::quota::journal::JournalFile;
 use super::quota::leftovers;
-use turnpike_catalog::{Catalog, ChangeListener, keys};
+use turnpike_catalog::{Catalog, ChangeListener, EncodedDocument, keys};
 use turnpike_model::id::{ApiId, ApiKeyId, StageName, UsagePlanId};
 use turnpike_model::rest::{HolderValue, UsagePlan};
 use turnpike_observe::clock::Clock;
@@ -72,8 +72,8 @@ struct Shared {
 /// A plan that is in use.
 struct ActivePlan {
     actor: Addr<PlanActor>,
-    /// The limits that its keys share, once one of them was looked up.
-    limits: Option<Arc<Limits>>,
+    /// The plan's revision and the limits that its keys share, once one of them was looked up.
+    limits: Option<(u64, Arc<Limits>)>,
     keys: HashMap<ApiKeyId, Arc<PlanKey>>,
 }
 
@@ -122,15 +122,16 @@ impl PlanRegistry {
         stage: &StageName,
     ) -> Result<Option<Arc<KeyAccess>>, turnpike_catalog::Error> {
         let before = self.shared.changes.load(Ordering::Acquire);
-        let Some(Found { key, linked, plan, is_of_customer }) =
-            find(&self.shared.ledger, value, api, stage)?
+        let Some(Found { key, linked, plans, is_of_customer }) = find(&self.shared.ledger, value)?
         else {
             return Ok(None);
         };
-        let link = linked.as_ref().map(|linked| (linked.id.clone(), key.clone()));
+        let Some((plan_key, limits)) = self.plan_key(&key, plans, api, stage)? else {
+            return Ok(None);
+        };
+        let link = linked.as_ref().map(|linked| (linked.id.clone(), key));
         let tracker = is_of_customer.then(|| UseTracker::new(&self.shared.uses));
-        let (key, limits) = self.plan_key(key, plan);
-        let access = key.grant(limits, HolderValue::shown(value), linked, tracker, api, stage);
+        let access = plan_key.grant(limits, HolderValue::shown(value), linked, tracker, api, stage);
         // The link is noted after the grant, so a change that removes the note revokes the access.
         if let Some((linked, account)) = link {
             self.shared.links.lock().insert(linked, account);
@@ -142,18 +143,34 @@ impl PlanRegistry {
         Ok(Some(access))
     }
 
-    /// A key in its plan as the plan is now. Both come into use with this if they were not.
-    fn plan_key(&self, key: ApiKeyId, plan: UsagePlan) -> (Arc<PlanKey>, Arc<Limits>) {
+    /// A key in the one of its plans that includes a stage. Both come into use if they were not.
+    fn plan_key(
+        &self,
+        key: &ApiKeyId,
+        joined: Vec<(UsagePlanId, EncodedDocument<UsagePlan>)>,
+        api: &ApiId,
+        stage: &StageName,
+    ) -> Result<Option<(Arc<PlanKey>, Arc<Limits>)>, turnpike_catalog::Error> {
+        let includes_stage = |plan: &UsagePlan| {
+            plan.api_stages.iter().any(|one| one.api == *api && one.stage == *stage)
+        };
         let mut plans = self.shared.plans.lock();
-        let active = self.shared.activate(&mut plans, plan.id.clone());
-        let key = active.keys.entry(key).or_insert_with_key(|key| {
-            Arc::new(PlanKey::new(Arc::clone(&self.shared.ledger), &plan.id, key.clone()))
-        });
-        active.limits.take_if(|limits| limits.plan != plan);
-        (
-            Arc::clone(key),
-            Arc::clone(active.limits.get_or_insert_with(|| Arc::new(Limits::new(plan)))),
-        )
+        for (id, stored) in joined {
+            let known = plans.get(&id).and_then(|plan| plan.limits.as_ref());
+            let limits = match known.filter(|(revision, _)| *revision == stored.revision()) {
+                Some((_, limits)) => includes_stage(&limits.plan).then(|| Arc::clone(limits)),
+                None => Some(stored.read()?).filter(includes_stage).map(Limits::new).map(Arc::new),
+            };
+            let Some(limits) = limits else { continue };
+            let active = self.shared.activate(&mut plans, id);
+            active.limits = Some((stored.revision(), Arc::clone(&limits)));
+            let key = active.keys.entry(key.clone()).or_insert_with(|| {
+                let ledger = Arc::clone(&self.shared.ledger);
+                Arc::new(PlanKey::new(ledger, &limits.plan.id, key.clone()))
+            });
+            return Ok(Some((Arc::clone(key), limits)));
+        }
+        Ok(None)
     }
 
     /// The state of every plan's actor.
@@ -187,6 +204,10 @@ impl ChangeListener for PlanRegistry {
         self.shared.changed(key);
     }
 
+    fn usage_changed(&self, key: &str) {
+        self.shared.ledger.changed(Some(key));
+    }
+
     fn reload(&self) {
         self.shared.changes.fetch_add(1, Ordering::AcqRel);
         self.shared.links.lock().clear();
@@ -214,7 +235,7 @@ impl Shared {
                 cut_off: Default::default(),
             };
             let actor = PlanActor::start_in_arbiter(thread, |_| actor);
-            ActivePlan { actor, limits: None, keys: HashMap::new() }
+            ActivePlan { actor, limits: None, keys: HashMap::default() }
         })
     }
 

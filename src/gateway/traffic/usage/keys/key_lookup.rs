@@ -1,29 +1,24 @@
-//! Finds the API key that has a value, and the usage plan in which its requests to a stage count.
+//! Finds the API key that has a value, and its usage plans.
 
 use super::key_access::LinkedKey;
 use crate::usage::cluster_host::ClusterLedger;
-use turnpike_catalog::{Error, keys};
-use turnpike_model::id::{ApiId, ApiKeyId, StageName};
+use turnpike_catalog::{EncodedDocument, Error, keys};
+use turnpike_model::id::{ApiKeyId, UsagePlanId};
 use turnpike_model::rest::UsagePlan;
 
 /// The result of a look-up.
 pub(crate) struct Found {
-    /// The key that is in the plan.
+    /// The key that is in the plans.
     pub(crate) key: ApiKeyId,
     /// The key that has the value, if it is not `key` itself.
     pub(crate) linked: Option<LinkedKey>,
-    pub(crate) plan: UsagePlan,
+    pub(crate) plans: Vec<(UsagePlanId, EncodedDocument<UsagePlan>)>,
     /// Whether the key belongs to a portal's customer.
     pub(crate) is_of_customer: bool,
 }
 
-/// Returns `None` if the key is unknown, disabled or expired, or has no plan for the stage.
-pub(crate) fn find(
-    ledger: &ClusterLedger,
-    value: &str,
-    api: &ApiId,
-    stage: &StageName,
-) -> Result<Option<Found>, Error> {
+/// Returns `None` if the key is unknown, disabled or expired.
+pub(crate) fn find(ledger: &ClusterLedger, value: &str) -> Result<Option<Found>, Error> {
     let index = keys::api_key_by_value(&ledger.host.catalog.fingerprint(value.as_bytes()));
     ledger.host.catalog.read(|documents| {
         let enabled = |id: &ApiKeyId| {
@@ -40,11 +35,8 @@ pub(crate) fn find(
                 _ => return Ok(None),
             }
         }
-        let mut plans = documents.plans_of(&key)?.into_iter().map(|found| found.value);
-        let includes = |plan: &UsagePlan| {
-            plan.api_stages.iter().any(|one| one.api == *api && one.stage == *stage)
-        };
+        let plans = documents.encoded_plans_of(&key).map(|(id, plan)| (id.clone(), plan)).collect();
         let is_of_customer = documents.exists(&keys::account_owner::<()>(&key.id));
-        Ok(plans.find(includes).map(|plan| Found { key: key.id, linked, plan, is_of_customer }))
+        Ok(Some(Found { key: key.id, linked, plans, is_of_customer }))
     })
 }
