@@ -70,6 +70,7 @@ use turnpike_iam::Iam;
 use turnpike_observe::clock::Clock;
 use turnpike_observe::recorder::{self, Recorder};
 use turnpike_traffic::execute::{Owner, Reach};
+use turnpike_traffic::usage::PlanRegistry;
 use turnpike_traffic::websocket::{DisconnectCoordinator, OrphanedConnections, Registry};
 
 use data_plane::{DataPlane, reach};
@@ -187,9 +188,12 @@ impl Node {
         let setup = (&config, &options, geo_file::load(&options).map_err(Error::GeoDatabase)?);
         let (cluster, catalog, reporter, _reports) = join(&config, &options).await?;
         let (encryption, root, iam) = secrets(&config, &cluster, &catalog, &clock).await?;
-        let plane = DataPlane::start(setup, &ports, &catalog, &clock, &iam, &recorder).await?;
         let (settings, owner) = (settings(&config, &options, &root, &ports)?, owner(&config));
-        let reach = reach((&config, &settings), &catalog, &clock, &plane, &iam, &ports)?;
+        // The data plane takes a part of every quota, which only a clean stop returns.
+        let signals = Signals::listen();
+        let plane = DataPlane::start(setup, &ports, &catalog, &clock, &iam, &recorder).await?;
+        let reach = reach((&config, &settings), &catalog, &clock, &plane, &iam, &ports);
+        let reach = or_close(reach, &plane.plans).await?;
         let control = control(catalog, &clock, iam, &reach, &plane, settings);
         let (control, stacks) = services::add(control, &config, &reach, &plane, &options, admin);
         let shared = Shared {
@@ -224,7 +228,8 @@ impl Node {
             reporter,
             memory: ports.memory.clone(),
         };
-        let (servers, addresses, events) = open(ports, &shared, &config, &options, plane.orphans)?;
+        let opened = open(ports, &shared, &config, &options, plane.orphans);
+        let (servers, addresses, events) = or_close(opened, &shared.plans).await?;
         Ok(Self {
             cluster,
             servers,
@@ -232,7 +237,7 @@ impl Node {
             events,
             disconnects: plane.disconnects,
             telemetry: plane.telemetry,
-            signals: Signals::listen(),
+            signals,
             shared,
             encryption,
             drains: [options.shutdown_delay, config.websocket_drain, config.drain],
@@ -355,6 +360,14 @@ async fn secrets(
     tasks::spawn_local(encryption.clone().renew());
     let iam = root.identities(config, catalog, clock);
     Ok((encryption, root, iam))
+}
+
+/// Returns this node's allowances if a step of its start has failed.
+async fn or_close<T>(step: Result<T, Error>, plans: &PlanRegistry) -> Result<T, Error> {
+    if step.is_err() {
+        plans.close().await;
+    }
+    step
 }
 
 /// Starts the tasks and the listeners; from then on the node is ready.
