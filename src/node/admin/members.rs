@@ -74,6 +74,7 @@ pub(super) async fn promote(context: &Context) -> Result<Answer, Error> {
 
 pub(super) async fn remove(context: &Context) -> Result<Answer, Error> {
     record_first(&context.shared).await;
+    context.shared.plans.prepare_removal(node(context)?).await;
     context.shared.cluster.remove(node(context)?).await.map_err(rejected)?;
     Ok(Answer::json(200, json!({})))
 }

@@ -16,13 +16,16 @@ use super::quota::journal::JournalFile;
 use super::quota::ledger::Ledger;
 use super::rates::rate_limiter::RateLimiter;
 use super::report::Report;
-use turnpike_catalog::{Catalog, Documents, Edit, Error, Feature};
+use turnpike_catalog::usage::Allowances;
+use turnpike_catalog::{Catalog, Documents, Edit, Error, Feature, keys};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
 
 /// Timeout for a reply that needs no commit.
 const REPLY_TIMEOUT: Duration = Duration::from_millis(500);
 /// Time that the leader has for a report, and for each of its lines.
 const REPORT_TIMEOUT: (Duration, Duration) = (Duration::from_secs(1), Duration::from_millis(1));
+/// Number of plans in which a node looks for allowances.
+const SAMPLED_PLANS: usize = 100;
 
 /// The ledger of a running node.
 pub(crate) type ClusterLedger = Ledger<ClusterHost, JournalFile>;
@@ -41,6 +44,15 @@ pub(super) struct RecallTokens(pub(super) UsagePlanId, pub(super) ApiKeyId);
 impl Message for RecallTokens {
     const NAME: &'static str = "usage/tokens";
     type Reply = bool;
+}
+
+/// Asks a node to report its counts and to give up its seat, because it is about to be removed.
+#[derive(Serialize, Deserialize)]
+pub(super) struct PrepareRemoval;
+
+impl Message for PrepareRemoval {
+    const NAME: &'static str = "usage/removal";
+    type Reply = ();
 }
 
 /// Asks a node what its clock says, and which day it is.
@@ -72,7 +84,10 @@ impl Host for ClusterHost {
         let (roster, leader) = (self.catalog.cluster().roster(), self.catalog.cluster().leader());
         let mut known = self.members.lock();
         // Every joining member has an assumed release for a moment, which must not end all allowances.
-        let was_mixed = known.is_mixed;
+        // A failed join keeps that release, so a starting node asks whether allowances were in use.
+        let is_assumed = |it: &RosterEntry| it.is_release_assumed;
+        let was_mixed = known.is_mixed
+            && !(roster.members().iter().any(is_assumed) && self.read(has_allowances));
         let is_old = |it: &RosterEntry| {
             !Feature::USAGE_REPORTS.is_known_to(it) && (was_mixed || !it.is_release_assumed)
         };
@@ -131,6 +146,14 @@ impl Host for ClusterHost {
             .into_values()
             .any(|it| it)
     }
+}
+
+/// Whether a node has allowances, which it takes only if no member runs a release before 0.5.0.
+fn has_allowances(documents: &Documents<'_>) -> bool {
+    documents.piece(&keys::usage_plans(), None, SAMPLED_PLANS).iter().any(|plan| {
+        let found = documents.get::<Allowances>(&keys::allowances(&UsagePlanId::new(plan.name())));
+        found.ok().flatten().is_some_and(|it| !it.value.0.is_empty())
+    })
 }
 
 impl Voters for ClusterHost {

@@ -3,10 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join;
+use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
 use turnpike_cluster::Message;
 
-use super::cluster_host::{AskClock, ClusterLedger, RecallTokens};
+use super::cluster_host::{AskClock, ClusterLedger, PrepareRemoval, RecallTokens};
 use super::host::Host;
 use super::report::Report;
 use turnpike_catalog::QuotaBalance;
@@ -18,6 +20,8 @@ use turnpike_observe::tasks;
 const MAX_PAUSE: Duration = Duration::from_secs(1);
 /// Time after which a node before 0.5.0 gets its reply, even if the commit is still in flight.
 const GIVE_UP_TIMEOUT: Duration = Duration::from_millis(350);
+/// Time after which a node admits requests again if its announced removal has not happened.
+const REMOVAL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Registers the handlers.
 pub(super) fn respond(ledger: &Arc<ClusterLedger>) {
@@ -27,7 +31,10 @@ pub(super) fn respond(ledger: &Arc<ClusterLedger>) {
     });
     handle(ledger, |ledger, AskReport { only, within }| async move {
         match only {
-            Some((plan, keys)) => timeout(within, ledger.flush(&plan, &keys, false)).await.is_ok(),
+            Some((plan, keys)) => {
+                let flush = join(ledger.flush(&plan, &keys, false), ledger.flush_urgent());
+                timeout(within, flush).await.is_ok()
+            }
             None => timeout(within, ledger.flush_all()).await.is_ok(),
         }
     });
@@ -37,6 +44,20 @@ pub(super) fn respond(ledger: &Arc<ClusterLedger>) {
             sleep(duration.min(MAX_PAUSE)).await;
             drop(pause);
         });
+    });
+    handle(ledger, |ledger, PrepareRemoval| async move {
+        let cluster = ledger.host.catalog.cluster();
+        if cluster.member_ids().len() < 2 || cluster.can_leave().await.is_err() {
+            return;
+        }
+        // A task of its own resumes even if the message is canceled.
+        let (sender, suspended) = oneshot::channel();
+        tasks::spawn(async move {
+            let _ = sender.send(ledger.suspend().await);
+            sleep(REMOVAL_TIMEOUT + ledger.host.delay()).await;
+            ledger.resume();
+        });
+        let _ = suspended.await;
     });
 
     // Nodes before 0.5.0 read only the counts and the grants, so this node makes those exact first.

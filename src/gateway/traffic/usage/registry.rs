@@ -10,9 +10,10 @@ use actix_web::rt::spawn;
 use foldhash::HashMap;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, timeout};
+use turnpike_cluster::NodeId;
 
 use super::actor::{Observe, Observed, PlanActor};
-use super::cluster_host::{ClusterHost, ClusterLedger};
+use super::cluster_host::{ClusterHost, ClusterLedger, PrepareRemoval};
 use super::days::calendar::Calendar;
 use super::days::open_day;
 use super::host::{Host, has_plans};
@@ -37,6 +38,8 @@ const REFRESH_INTERVAL: Duration = Duration::from_millis(250);
 const CLOCK_INTERVAL: Duration = Duration::from_secs(10);
 /// Time that a starting node waits for the current day, and for the return of [`leftovers`].
 const START_TIMEOUT: Duration = Duration::from_secs(10);
+/// Time that a removal waits for the member's counts, on a local network.
+const REMOVAL_WAIT: Duration = Duration::from_secs(5);
 
 /// The usage plans and API keys that are in use on this node. Cheap to clone.
 #[derive(Clone)]
@@ -76,6 +79,8 @@ struct ActivePlan {
     limits: Option<(u64, Arc<Limits>)>,
     keys: HashMap<ApiKeyId, Arc<PlanKey>>,
 }
+
+type KeyInPlan = (Arc<PlanKey>, Arc<Limits>);
 
 impl PlanRegistry {
     /// Continues from the journal of the last process. With a majority, this returns when the node has
@@ -150,7 +155,7 @@ impl PlanRegistry {
         joined: Vec<(UsagePlanId, EncodedDocument<UsagePlan>)>,
         api: &ApiId,
         stage: &StageName,
-    ) -> Result<Option<(Arc<PlanKey>, Arc<Limits>)>, turnpike_catalog::Error> {
+    ) -> Result<Option<KeyInPlan>, turnpike_catalog::Error> {
         let includes_stage = |plan: &UsagePlan| {
             plan.api_stages.iter().any(|one| one.api == *api && one.stage == *stage)
         };
@@ -182,6 +187,16 @@ impl PlanRegistry {
             all.extend(actor.send(Observe).await);
         }
         all
+    }
+
+    /// Has a running member report its counts and give up its allowances, which it cannot do after
+    /// its removal. The member then rejects requests with a key until it stops.
+    pub async fn prepare_removal(&self, member: NodeId) {
+        let host = &self.shared.ledger.host;
+        if host.read(has_plans) {
+            let within = REMOVAL_WAIT + host.delay();
+            host.catalog.cluster().ask_each(&[member], &PrepareRemoval, within).await;
+        }
     }
 
     /// Reports all counts, as far as that is possible within a few seconds. Later requests are rejected.

@@ -30,7 +30,7 @@ const SEEDS: u64 = 100;
 /// Number of bursts of requests in a run, unless `TURNPIKE_SIMULATION_STEPS` sets another.
 const STEPS: u64 = 120;
 /// Number of kinds of events that [`World::note`] is called with.
-const EVENTS: usize = 30;
+const EVENTS: usize = 31;
 const SECOND: Duration = Duration::from_secs(1);
 /// Simulated time within which a run has to end.
 const TIMEOUT: Duration = Duration::from_secs(3600);
@@ -152,6 +152,7 @@ fn disturb(world: &Rc<World>, id: u64, kind: u64) -> Option<&'static str> {
         5 if world.disks.borrow().len() < 7 => ("new member", _ = add_learner(world)),
         6..=8 if disk.is_none() => ("upgrade", world.decide(Edit::new(), |it| it.old = None)),
         6..=8 => ("kill", node?.kill()),
+        9 | 10 if world.below(3) == 0 => ("failed removal", node?.suspend()),
         9 | 10 => ("signal", node.filter(|it| it.is_serving.get())?.stop()),
         11 => (
             "repeated reports",

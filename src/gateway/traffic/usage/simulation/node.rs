@@ -185,6 +185,15 @@ impl Node {
         });
     }
 
+    /// Prepares for a removal that does not happen.
+    pub(super) fn suspend(self: &Rc<Self>) {
+        self.spawn(async |node| {
+            node.ledger.suspend().await;
+            node.ledger.host.world.pause(1000).await;
+            node.ledger.resume();
+        });
+    }
+
     pub(super) fn receive(self: &Rc<Self>, reports: Vec<Report>) -> JoinHandle<()> {
         self.spawn(async |node| {
             let world = &node.ledger.host.world;

@@ -103,6 +103,27 @@ fn commits_grow_with_nodes_and_time_and_no_first_request_waits() {
     });
 }
 
+#[test]
+fn a_key_with_half_of_its_allowance_left_overtakes_a_long_queue() {
+    const LAST: usize = 3000;
+    simulate(async {
+        let limits = Limits::new(trial_plan(quota((300, QuotaPeriod::Month))));
+        let (cluster, plan) = (start(2, &limits).await, &limits.plan.id);
+        let node = Rc::clone(&cluster.nodes.borrow()[1]);
+        (0..=LAST).for_each(|number| cluster.add_key(plan, names((0, number)).1));
+        for number in (0..=LAST).chain([LAST]) {
+            let slot = node.open(plan, &names((0, number)).1);
+            assert_eq!(node.spend(slot, 1, &limits).await, Ok(()));
+        }
+        sleep(3 * SECOND).await;
+        let is_waiting = |number| {
+            let name = keys::usage(plan, &names((0, number)).1, date_of(SUNDAY));
+            node.host.read(|it| it.get(&name)).expect("usage").expect("usage").value.days.is_empty()
+        };
+        assert_eq!([LAST - 1, LAST].map(is_waiting), [true, false]);
+    });
+}
+
 async fn start(size: u64, limits: &Limits) -> Rc<Cluster> {
     let (catalog, nodes, unreported, totals) = Default::default();
     let random = RefCell::new(StdRng::seed_from_u64(0));

@@ -44,9 +44,9 @@ pub(super) struct Book {
     node: u64,
     seat: SeatId,
     pub(super) members: Members,
-    /// Whether the node is stopping, and admits nothing.
-    pub(super) is_closed: bool,
-    /// Whether it also gives up its seat.
+    /// Number of reasons for which the node admits nothing: a stop, and its imminent removal.
+    closings: u32,
+    /// Whether the node also gives up its seat.
     is_leaving: bool,
     tallies: Slab<Tally>,
     plans: HashMap<UsagePlanId, PlanState>,
@@ -71,7 +71,8 @@ pub(super) struct Book {
     urgent: BTreeSet<Ticket>,
     /// All tickets up to this one are urgent too.
     urgent_through: Ticket,
-    /// The keys without headroom. They are in the next regular report, however long the queue is.
+    /// The keys with half of their claim left. They are in the next regular report, however long the
+    /// queue is.
     spent: BTreeSet<Ticket>,
     /// The lines by which regular reports have exceeded their average.
     recent_lines: usize,
@@ -221,6 +222,11 @@ impl Book {
         (&self.tallies[slot].plan, &self.tallies[slot].key)
     }
 
+    #[inline]
+    pub(super) fn is_closed(&self) -> bool {
+        self.closings > 0
+    }
+
     /// A key's permit, unless it is stale.
     #[inline]
     pub(super) fn permit(&mut self, slot: Slot) -> Option<&mut Permit> {
@@ -238,7 +244,7 @@ impl Book {
     ) -> bool {
         let ahead = if has_waited { 0 } else { self.waiting.get(&slot).map_or(0, |it| it.sum) };
         let Some(&mut Permit { headroom, day, .. }) = self.permit(slot) else { return false };
-        let is_covered = headroom.saturating_sub(ahead) >= amount && !self.is_closed;
+        let is_covered = headroom.saturating_sub(ahead) >= amount && !self.is_closed();
         if is_covered {
             self.count(slot, if day == 0 { today() } else { day }, amount);
         }
@@ -261,7 +267,7 @@ impl Book {
         if permit.headroom < permit.low || self.busy.is_none() {
             (permit.low, self.busy) = (0, Some(Instant::now()));
             self.hurry(ticket);
-        } else if permit.headroom == 0 {
+        } else if permit.headroom <= permit.low {
             self.spent.insert(ticket);
         }
     }

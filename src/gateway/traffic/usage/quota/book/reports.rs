@@ -47,6 +47,19 @@ impl Book {
         ticket.inspect(|ticket| self.hurry(*ticket))
     }
 
+    /// Makes the counts of a key urgent, because it has joined or left its plan.
+    pub(crate) fn membership_changed(&mut self, plan: &str, key: &str) {
+        let Some(slot) = self.find(plan, key) else { return };
+        self.invalidate(slot);
+        if self.is_queued(self.tallies[slot].ticket) {
+            self.hurry(self.tallies[slot].ticket);
+        }
+    }
+
+    pub(crate) fn urgent_tickets(&self) -> Vec<Ticket> {
+        self.urgent.iter().copied().collect()
+    }
+
     /// Makes all counts urgent. Returns the last ticket.
     pub(crate) fn flush_all(&mut self) -> Ticket {
         self.urgent_through = self.last_ticket;
@@ -70,6 +83,18 @@ impl Book {
     /// Whether the node has its seat and its allowances, or needs none.
     pub(crate) fn is_ready(&self) -> bool {
         self.pending.is_none() && self.unchecked.as_ref().is_some_and(BTreeSet::is_empty)
+    }
+
+    /// Admits nothing until [`Book::reopen`] is called as often.
+    pub(crate) fn close(&mut self) {
+        self.closings += 1;
+    }
+
+    /// Ends one closing. After the last one, the node takes a new seat if it has given up its own.
+    pub(crate) fn reopen(&mut self) {
+        self.closings -= 1;
+        self.is_leaving &= self.is_closed();
+        self.plans_changed(None);
     }
 
     /// Has the next reports give up all leases, and then the seat.
@@ -96,7 +121,7 @@ impl Book {
             return;
         }
         let allowances =
-            if self.is_closed { Vec::new() } else { self.changed_allowances(documents) };
+            if self.is_closed() { Vec::new() } else { self.changed_allowances(documents) };
         let seat = self.seats.1.0.get(&self.seat).copied();
         let oldest =
             self.queue.values().next().and_then(|it| self.tallies[it.0].unreported.first());
@@ -130,7 +155,7 @@ impl Book {
         }
         report.is_last = self.is_leaving && self.queue.is_empty() && self.last.is_some();
         let needs_seat = !self.queue.is_empty()
-            || !self.is_closed && (self.last.is_some() || has_plans(documents));
+            || !self.is_closed() && (self.last.is_some() || has_plans(documents));
         if !(report.lines.is_empty() && report.allowances.is_empty())
             || report.is_last
             || needs_seat && (seat != Some(report.seat()) || !self.is_in_step)
@@ -305,12 +330,15 @@ impl Book {
     /// Takes a new seat if the pending report can never be recorded. The documents must be fresh.
     ///
     /// The report has given up the seat, or is an expired first report. Otherwise, the journal lacks
-    /// reports that the cluster has.
+    /// reports that the cluster has. A node with a new ID may have been restored from an older copy,
+    /// whose first report was recorded for a seat that has left since.
     pub(crate) fn check_pending(&mut self, documents: &Documents<'_>, seat: SeatId) {
         let Some(pending) = self.pending.as_mut().filter(|it| !it.report.is_next(documents)) else {
             return;
         };
-        let is_expected = pending.report.is_last || pending.report.is_unseated(documents);
+        let report = &pending.report;
+        let is_expected =
+            report.is_last || report.is_unseated(documents) && report.node == self.node;
         pending.is_recovered = true;
         self.settle(true);
         if !is_expected {

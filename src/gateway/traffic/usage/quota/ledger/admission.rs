@@ -195,7 +195,7 @@ impl<H: Host, J: Journal> Request<'_, H, J> {
                 }
                 return Verdict::Final(Ok(book.writes));
             }
-            if book.is_closed {
+            if book.is_closed() {
                 return Verdict::Final(Err(Denied::Unknown));
             }
             if (is_late || book.members.leader.is_none())

@@ -100,9 +100,8 @@ impl<H: Host, J: Journal> Ledger<H, J> {
             ["usage", plan, key, "@leases"] => {
                 self.with_book(|book, documents| book.leases_changed(documents, plan, key));
             }
-            ["usage", plan, key, _] | ["usageplans", plan, "keys", key] => {
-                self.book.lock().key_changed(plan, key);
-            }
+            ["usage", plan, key, _] => self.book.lock().key_changed(plan, key),
+            ["usageplans", plan, "keys", key] => self.book.lock().membership_changed(plan, key),
             _ => {}
         }
     }
@@ -165,6 +164,13 @@ impl<H: Host, J: Journal> Ledger<H, J> {
         !tickets.is_empty()
     }
 
+    /// Waits until the urgent counts are committed. They include the keys that have left their plans,
+    /// which a reader finds only by their counts.
+    pub(crate) async fn flush_urgent(&self) {
+        let tickets = self.book.lock().urgent_tickets();
+        self.until(|book| !tickets.iter().any(|ticket| book.is_queued(*ticket))).await;
+    }
+
     /// Waits until everything that was admitted before this call is committed.
     pub(crate) async fn flush_all(&self) {
         let last = self.book.lock().flush_all();
@@ -176,10 +182,10 @@ impl<H: Host, J: Journal> Ledger<H, J> {
         self.report_until(Book::is_ready).await;
     }
 
-    /// Admits nothing more, and reports everything if there is a majority. Returns whether the node has
-    /// given up its seat. Otherwise, the next process continues from the journal.
-    pub(crate) async fn close(&self) -> bool {
-        self.book.lock().is_closed = true;
+    /// Admits nothing until [`Ledger::resume`], and reports everything if there is a majority. Returns
+    /// whether the node has given up its seat.
+    pub(crate) async fn suspend(&self) -> bool {
+        self.book.lock().close();
         let mut has_left = self.book.lock().has_left();
         // Without a majority, the next process would be bound by a last report that nobody can record.
         let within = CUT_OFF_AFTER + 2 * self.host.delay();
@@ -187,6 +193,18 @@ impl<H: Host, J: Journal> Ledger<H, J> {
             self.book.lock().leave_seat();
             has_left = self.report_until(Book::has_left).await;
         }
+        has_left
+    }
+
+    /// Ends one completed [`Ledger::suspend`].
+    pub(crate) fn resume(&self) {
+        self.book.lock().reopen();
+    }
+
+    /// Like [`Ledger::suspend`], for good. If the node keeps its seat, the next process continues from
+    /// the journal.
+    pub(crate) async fn close(&self) -> bool {
+        let has_left = self.suspend().await;
         self.maintain_journal();
         if let Some((mut journal, _)) = self.journal.lock().take() {
             journal.close();
