@@ -2,11 +2,13 @@
 
 import datetime
 import json
+from urllib.parse import quote
 
 import pytest
 
 from conftest import BINARY, eventually, nodes, replace
 from consoles import ROOT, Visitor, words
+from customers import Customers, today
 from links import distant_nodes
 from migrations import migrate
 from plans import Load, ask, day, keyed_api, make_key, make_plan, used
@@ -14,6 +16,7 @@ from portal_accounts import BEHIND_PROXY, Store
 from portal_webhooks import Receiver
 from releases import PREVIOUS, needs_previous
 from shrinking import learners, states
+from signatures import signed
 
 INCOMPLETE = "The usage may be incomplete."
 
@@ -90,6 +93,40 @@ def test_a_switch_carries_over_the_requests_of_a_killed_node_when_it_returns(sto
         eventually(lambda: subscriber.usage() == (7, 9_993, 0))
         assert subscriber.warning() == ""
         learner.stop()
+
+
+def test_a_report_includes_the_keys_that_have_left_the_plan(empty, tmp_path):
+    api, _ = keyed_api(empty)
+    customers = Customers(empty, api, 5, quota=day(10_000))
+    client, other = customers.client, make_plan(customers.client, api, quota=day(10_000))
+    values = sorted(customers.keys, key=customers.ids.get)
+    moved, idle, deleted, member, unused = (customers.ids[it] for it in values)
+    with learners(tmp_path, empty, 1) as (node,):
+        # The last key's counts are still on the node when the key is deleted.
+        for value in values[3], values[0], values[2]:
+            assert customers.call(node, [value] * 3) == {200: 3}
+        client.delete_api_key(apiKey=deleted)
+        for key in moved, unused:
+            client.delete_usage_plan_key(usagePlanId=customers.plan, keyId=key)
+        client.create_usage_plan_key(usagePlanId=other, keyId=moved, keyType="API_KEY")
+        assert customers.call(node, values[:1]) == {200: 1}
+        lines = run(empty, "usage", "report", "--output", "json").stdout.splitlines()
+        rows = [(it["plan"], it["key"], it["used"]) for it in map(json.loads, lines)]
+        expected = [(customers.plan, key, 3) for key in (moved, deleted, member)]
+        assert sorted(rows) == sorted([*expected, (other, moved, 1)])
+
+    target = f"/_turnpike/usage/{customers.plan}?startDate={customers.first_day}&endDate={today()}"
+    pages = [signed(f"{empty.admin}{target}&limit=1", service="apigateway").json()]
+    while position := pages[-1]["position"]:
+        pages.append(
+            signed(
+                f"{empty.admin}{target}&limit=1&position={quote(position)}", service="apigateway"
+            ).json()
+        )
+    listed = [(key["id"], key["hasLeft"]) for page in pages for key in page["keys"]]
+    assert listed == [(moved, True), (idle, False), (deleted, True), (member, False)]
+    page = words(Visitor(empty).as_root().page(f"/plans/{customers.plan}/usage"))
+    assert page.count("Left the plan") == 2
 
 
 def test_a_lost_node_causes_warnings_and_withholds_quota_that_is_not_billed(tmp_path, empty):

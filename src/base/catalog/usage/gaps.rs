@@ -43,6 +43,9 @@ impl Gaps {
             let more = if nodes.len() > MAX_NAMED { " and others" } else { "" };
             reasons += &format!(" Nodes {named:?}{more} {reason}.");
         }
+        if self.may_include_leases {
+            reasons += " Nodes before 0.5.0 were busy, and may count unused requests; try again.";
+        }
         if self.is_stale {
             reasons += " This node cannot reach a majority; check `turnpike cluster status`.";
         }

@@ -1,6 +1,6 @@
 //! Reads usage. Nodes report their counts in the background, so a reader first asks them to report now.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -46,6 +46,23 @@ impl Documents<'_> {
             }
         }
         Ok(Record::new(months))
+    }
+
+    /// The first `limit` keys after `after` that are in a plan, or have left usage in it.
+    pub fn users_of(&self, plan: &UsagePlanId, after: &str, limit: usize) -> Vec<ApiKeyId> {
+        let prefix = format!("{}/", keys::usage_of_plan(plan).as_str());
+        let mut users = BTreeSet::new();
+        // `0` is the character after `/`, so the scan starts behind all documents of that key.
+        let start = if after.is_empty() { String::new() } else { format!("{prefix}{after}0") };
+        for (name, _) in self.view.scan_after(&prefix, &start) {
+            users.extend(keys::parse_usage(&name).map(|(_, key)| key));
+            if users.len() >= limit {
+                break;
+            }
+        }
+        let members = self.piece(&keys::usage_plan_keys(plan), Some(after), limit);
+        users.extend(members.iter().map(|member| ApiKeyId::new(member.name())));
+        users.into_iter().take(limit).collect()
     }
 }
 

@@ -4,8 +4,9 @@
 use super::Target;
 use turnpike_catalog::{Document, Prefix, keys};
 use turnpike_control::wire::{Error, Page};
-use turnpike_model::id::UsagePlanId;
-use turnpike_model::rest::ApiKey;
+use turnpike_model::id::{ApiKeyId, UsagePlanId};
+use turnpike_model::rest::usage::Window;
+use turnpike_model::rest::{ApiKey, UsagePlan};
 
 /// Documents that are read at a time.
 const PIECE: usize = 500;
@@ -29,6 +30,33 @@ impl Target<'_> {
                 let document = packed.read()?;
                 let name = after.insert(name(&document).to_owned());
                 if !items.add(name, pick(document)?) {
+                    return Ok(items.with_position());
+                }
+            }
+            if piece.len() < PIECE {
+                return Ok((items.found, None));
+            }
+            tokio::task::yield_now().await;
+        }
+    }
+
+    /// The requested page of the keys that are in a plan, or have used it on these days.
+    pub(super) async fn page_of_users(
+        &self,
+        plan: &UsagePlan,
+        days: Window,
+    ) -> Result<(Vec<ApiKeyId>, Option<String>), Error> {
+        let (mut items, catalog) = (Items::new(Page::read(self.call)?), &self.control.catalog);
+        let mut after = items.page.after().unwrap_or_default().to_owned();
+        loop {
+            let piece = catalog.read(|it| it.users_of(&plan.id, &after, PIECE));
+            for key in &piece {
+                let is_user = self.is_member(plan, key) || {
+                    let record = catalog.read(|it| it.usage(plan, key, days))?;
+                    days.days().any(|day| record.day(day).used > 0)
+                };
+                key.as_str().clone_into(&mut after);
+                if !items.add(&after, is_user.then(|| key.clone())) {
                     return Ok(items.with_position());
                 }
             }

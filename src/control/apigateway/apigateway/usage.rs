@@ -35,41 +35,61 @@ impl Target<'_> {
     pub(super) async fn get_usage(&self, plan: &str) -> Result<Answer, Error> {
         let id = UsagePlanId::new(plan);
         let days = days(self.call.parameter("startDate"), self.call.parameter("endDate"))?;
-        let (told, position, _) = self.told(&id, days).await?;
-        let values = told.into_iter().map(|(key, pairs)| (key.to_string(), json!(pairs))).collect();
-        Ok(Answer::json(200, members(&id, days, values).some("position", position)))
-    }
-
-    /// What a page of a plan's keys, or the one that is asked for, have used on these days and had
-    /// left.
-    async fn told(
-        &self,
-        id: &UsagePlanId,
-        days: Window,
-    ) -> Result<(Vec<Told>, Option<String>, Gaps), Error> {
-        let plan = self.read(|documents| usage_plans::find(documents, id))?.value;
+        let plan = self.read(|documents| usage_plans::find(documents, &id))?.value;
         let (keys, position) = match self.call.non_empty("keyId") {
             Some(key) => (vec![ApiKeyId::new(key)], None),
             None => {
-                let prefix = keys::usage_plan_keys(id);
+                let prefix = keys::usage_plan_keys(&id);
                 self.page(&prefix, |joined| joined.key.as_str(), |joined| Ok(Some(joined.key)))
                     .await?
             }
         };
-        let measured = self.control.catalog.measure_usage(&plan, &keys, days).await?;
-        measured.gaps.warning().into_iter().for_each(|it| self.control.warn(it));
+        let (told, gaps) = self.told(&plan, &keys, days).await?;
+        gaps.warning().into_iter().for_each(|it| self.control.warn(it));
+        let values = told.into_iter().map(|(key, pairs)| (key.to_string(), json!(pairs))).collect();
+        Ok(Answer::json(200, members(&id, days, values).some("position", position)))
+    }
+
+    /// Like `told`, for the requested key, or for a page that includes the keys that have left.
+    async fn billed(
+        &self,
+        plan: &UsagePlan,
+        days: Window,
+    ) -> Result<(Vec<Told>, Option<String>, Gaps), Error> {
+        if let Some(key) = self.call.non_empty("keyId") {
+            let (told, gaps) = self.told(plan, &[ApiKeyId::new(key)], days).await?;
+            return Ok((told, None, gaps));
+        }
+        // A key that has just left is found only after the nodes have reported its counts.
+        let before = self.control.catalog.measure_usage(plan, &[], days).await?.gaps;
+        let (keys, position) = self.page_of_users(plan, days).await?;
+        let (told, mut gaps) = self.told(plan, &keys, days).await?;
+        gaps.late.extend(before.late.union(&before.silent).filter(|it| !gaps.silent.contains(it)));
+        Ok((told, position, gaps))
+    }
+
+    /// What these keys have used on these days, and had left.
+    async fn told(
+        &self,
+        plan: &UsagePlan,
+        keys: &[ApiKeyId],
+        days: Window,
+    ) -> Result<(Vec<Told>, Gaps), Error> {
+        let measured = self.control.catalog.measure_usage(plan, keys, days).await?;
         let mut all = Vec::new();
-        for (key, record) in keys.into_iter().zip(measured.records) {
-            let is_in =
-                self.read(|documents| Ok(documents.exists(&keys::usage_plan_key(id, &key))))?;
+        for (key, record) in keys.iter().zip(measured.records) {
             let told: Vec<(u64, i64)> =
                 days.days().map(|day| pair(plan.quota.as_ref(), &record, day)).collect();
             // A key that has left the plan is told of for as long as it has used something.
-            if is_in || told.iter().any(|(used, _)| *used > 0) {
-                all.push((key, told));
+            if self.is_member(plan, key) || told.iter().any(|(used, _)| *used > 0) {
+                all.push((key.clone(), told));
             }
         }
-        Ok((all, position, measured.gaps))
+        Ok((all, measured.gaps))
+    }
+
+    pub(super) fn is_member(&self, plan: &UsagePlan, key: &ApiKeyId) -> bool {
+        self.control.catalog.read(|all| all.exists(&keys::usage_plan_key(&plan.id, key)))
     }
 
     /// Leaves exactly `remaining` requests.
@@ -162,14 +182,21 @@ pub async fn usage_report(control: &Control, call: &Call, plan: &str) -> Result<
     let days = days(call.parameter("startDate"), call.parameter("endDate"))?;
     let plan =
         target.read(|documents| usage_plans::find(documents, &UsagePlanId::new(plan)))?.value;
-    let (told, position, gaps) = target.told(&plan.id, days).await?;
+    let (told, position, gaps) = target.billed(&plan, days).await?;
+    gaps.warning().into_iter().for_each(|it| control.warn(it));
     let terms = control.catalog.terms(&plan, &gaps)?;
     let is_current = plan.quota.is_some() && day_of(days.last) >= terms.first_day;
     let mut all = Vec::with_capacity(told.len());
     for (id, pairs) in told {
         let key = control.catalog.get(&keys::api_key(&id))?.map(|found| found.value);
-        let withheld = if is_current { control.catalog.position(&terms, &id)?.withheld } else { 0 };
-        let mut row = json!({"id": id.as_str(), "days": pairs, "withheld": withheld});
+        let is_member = target.is_member(&plan, &id);
+        let withheld = if is_current && is_member {
+            control.catalog.position(&terms, &id)?.withheld
+        } else {
+            0
+        };
+        let mut row =
+            json!({"id": id.as_str(), "days": pairs, "withheld": withheld, "hasLeft": !is_member});
         // Of a key that is gone no more is known.
         if let Some(key) = key {
             row["name"] = json!(key.name);

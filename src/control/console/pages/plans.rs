@@ -109,10 +109,12 @@ pub(super) async fn usage(visit: &Visit) -> Result<Page<'_>> {
         let used = key.list("days").iter().map(|day| day[0].number(""));
         (0..).zip(used.clone()).for_each(|(day, used)| chart.add(0, start + day * DAY, used));
         let today = &key["days"][DAYS as usize - 1];
-        let (id, left) = (&key["id"], today[1].as_u64());
+        let member = Some(&key["id"]).filter(|_| key["hasLeft"] != true);
+        let (id, left) = (&key["id"], member.and(today[1].as_u64()));
         rows.push(json!({
             "id": id, "name": key["name"], "today": today[0], "all": used.sum::<f64>(),
             "left": left, "limited": left.map(|_| id), "withheld": key["withheld"],
+            "member": member, "state": if member.is_some() { "" } else { "Left the plan" },
         }));
     }
     let mut columns = vec![
@@ -122,10 +124,13 @@ pub(super) async fn usage(visit: &Visit) -> Result<Page<'_>> {
         Figure("Last 30 days", "all"),
         Figure("Remaining quota", "left"),
         Act("Set quota", "limited", "quota"),
-        Act("Remove", "id", "remove"),
+        Act("Remove", "member", "remove"),
     ];
     if rows.iter().any(|row| row.number("withheld") > 0.0) {
         columns.insert(5, Figure("Of which withheld", "withheld"));
+    }
+    if rows.iter().any(|row| row["member"].is_null()) {
+        columns.insert(2, Text("State", "state"));
     }
     page.parts.extend(view::incomplete(&found));
     page.plain(chart.render());
