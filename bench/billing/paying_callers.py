@@ -49,6 +49,7 @@ Figures = dict[str, object]
 class Outcome(NamedTuple):
     plan: str
     key: str
+    node: int
     # Zero if no response arrived.
     status: int
     seconds: float
@@ -75,7 +76,7 @@ class Market:
         with contextlib.suppress(OSError):
             url = node.url(self.api, "prod", "/open")
             status = (self.plans[plan].ask(node, key) if key else ask(url)).status
-        return Outcome(plan, key, status, time.monotonic() - began)
+        return Outcome(plan, key, node.number, status, time.monotonic() - began)
 
     def send(
         self, cluster: list[Node], count: int, rate: int, keyed: bool = True
@@ -182,18 +183,19 @@ def distant(directory: str, options: argparse.Namespace) -> Figures:
 def outage(directory: str, options: argparse.Namespace) -> Figures:
     with members(directory) as cluster:
         market = Market(cluster[0], options)
-        market.send(cluster, 3000, 150)
+        last_second = market.send(cluster, 3000, 150)[-150:]
         for node in cluster[:2]:
             node.kill()
         outcomes = market.send(cluster[2:], 6000, 50)
         used: collections.Counter[str] = collections.Counter()
         failed: collections.Counter[str] = collections.Counter()
-        for plan, key, status, _ in outcomes:
+        unrenewed = {it.key for it in last_second if it.node == cluster[2].number}
+        for plan, key, _, status, _ in outcomes:
             quota = PLANS[plan][2].get("quota")
             if status == 200:
                 used[key] += 1
             elif not quota or used[key] < quota["limit"] * PROTECTED:
-                failed[plan] += 1
+                failed[f"{plan}, just used" if key in unrenewed else plan] += 1
         start_together(cluster[:2])
         leader_of(cluster)
         return {"failedBelowHalfPercent": failed, **by_plan(outcomes), **market.bill()}
