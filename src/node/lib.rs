@@ -362,7 +362,7 @@ async fn secrets(
     Ok((encryption, root, iam))
 }
 
-/// Returns this node's allowances if a step of its start has failed.
+/// Gives up this node's allowances if a step of its start has failed.
 async fn or_close<T>(step: Result<T, Error>, plans: &PlanRegistry) -> Result<T, Error> {
     if step.is_err() {
         plans.close().await;

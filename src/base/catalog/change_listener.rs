@@ -3,7 +3,7 @@
 /// Listens for changes of the catalog. The node reports a commit as processed once the listeners
 /// have returned.
 pub trait ChangeListener: Send + Sync {
-    /// The document with this key was written or removed. It is not part of the usage ledger.
+    /// A document outside the usage ledger was written or removed.
     fn changed(&self, key: &str);
 
     /// Like `changed`, for the [usage ledger](crate::keys::is_usage). Its documents can change

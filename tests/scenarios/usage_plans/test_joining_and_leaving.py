@@ -4,9 +4,11 @@ import contextlib
 import json
 import os
 import shutil
+import time
 
 import pytest
 
+import sockets
 from conftest import Node, eventually, free_port, nodes
 from customers import Customers, month, waits
 from plans import Load, keyed_api
@@ -79,6 +81,23 @@ def test_a_node_that_is_removed_while_it_serves_reports_everything(voter, tmp_pa
             voter.command("cluster", "remove", node.number).check_returncode()
             assert node.process.wait(60) != 0
         assert customers.billed().total() == load.allowed
+    assert_nothing_is_withheld_or_missing(voter)
+
+
+def test_a_removed_node_admits_nothing_while_its_connections_close(voter, tmp_path):
+    customers, chat = plan(voter), sockets.make(voter, {"$default": sockets.mock("{}")})
+    with learners(tmp_path, voter, 1) as (node,), sockets.Socket(node, chat):
+        assert customers.call(node) == {200: 1}
+        voter.command("cluster", "remove", node.number).check_returncode()
+        # After a removal that has failed, the node would resume by then.
+        end = time.monotonic() + 12
+
+        def has_ended():
+            with contextlib.suppress(OSError):
+                assert customers.ask(node, customers.keys[0]).status == 429
+            return time.monotonic() > end or node.process.poll() is not None
+
+        eventually(has_ended)
     assert_nothing_is_withheld_or_missing(voter)
 
 

@@ -102,7 +102,7 @@ def test_a_report_includes_the_keys_that_have_left_the_plan(empty, tmp_path):
     values = sorted(customers.keys, key=customers.ids.get)
     moved, idle, deleted, member, unused = (customers.ids[it] for it in values)
     with learners(tmp_path, empty, 1) as (node,):
-        # The last key's counts are still on the node when the key is deleted.
+        # The last key's counts are usually still on the node when the key is deleted.
         for value in values[3], values[0], values[2]:
             assert customers.call(node, [value] * 3) == {200: 3}
         client.delete_api_key(apiKey=deleted)

@@ -44,7 +44,7 @@ impl Gaps {
             reasons += &format!(" Nodes {named:?}{more} {reason}.");
         }
         if self.may_include_leases {
-            reasons += " Nodes before 0.5.0 were busy, and may count unused requests; try again.";
+            reasons += " Nodes before 0.5.0 were busy, so it may also be too high; try again.";
         }
         if self.is_stale {
             reasons += " This node cannot reach a majority; check `turnpike cluster status`.";

@@ -48,7 +48,7 @@ impl Documents<'_> {
         Ok(Record::new(months))
     }
 
-    /// The first `limit` keys after `after` that are in a plan, or have left usage in it.
+    /// The first `limit` keys after `after` that are in a plan, or have usage documents in it.
     pub fn users_of(&self, plan: &UsagePlanId, after: &str, limit: usize) -> Vec<ApiKeyId> {
         let prefix = format!("{}/", keys::usage_of_plan(plan).as_str());
         let mut users = BTreeSet::new();
@@ -70,7 +70,7 @@ impl Documents<'_> {
 /// everything that it had admitted for them before is committed. Nodes before 0.5.0 do not know it.
 #[derive(Serialize, Deserialize)]
 pub struct AskReport {
-    /// The plan and its keys.
+    /// The plan and its keys. An empty list stands for the keys that have just left their plans.
     pub only: Option<(UsagePlanId, Vec<ApiKeyId>)>,
     /// The time after which the node replies even if it has not finished.
     pub within: Duration,

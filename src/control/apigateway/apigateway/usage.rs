@@ -68,7 +68,7 @@ impl Target<'_> {
         Ok((told, position, gaps))
     }
 
-    /// What these keys have used on these days, and had left.
+    /// The used and the remaining requests of these keys on each of these days.
     async fn told(
         &self,
         plan: &UsagePlan,

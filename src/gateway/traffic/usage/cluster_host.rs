@@ -148,7 +148,7 @@ impl Host for ClusterHost {
     }
 }
 
-/// Whether a node has allowances, which it takes only if no member runs a release before 0.5.0.
+/// Whether a node has had allowances, which it takes only if no member runs a release before 0.5.0.
 fn has_allowances(documents: &Documents<'_>) -> bool {
     documents.piece(&keys::usage_plans(), None, SAMPLED_PLANS).iter().any(|plan| {
         let found = documents.get::<Allowances>(&keys::allowances(&UsagePlanId::new(plan.name())));

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join;
 use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
 use turnpike_cluster::Message;
@@ -31,10 +30,10 @@ pub(super) fn respond(ledger: &Arc<ClusterLedger>) {
     });
     handle(ledger, |ledger, AskReport { only, within }| async move {
         match only {
-            Some((plan, keys)) => {
-                let flush = join(ledger.flush(&plan, &keys, false), ledger.flush_urgent());
-                timeout(within, flush).await.is_ok()
+            Some((_, keys)) if keys.is_empty() => {
+                timeout(within, ledger.flush_urgent()).await.is_ok()
             }
+            Some((plan, keys)) => timeout(within, ledger.flush(&plan, &keys, false)).await.is_ok(),
             None => timeout(within, ledger.flush_all()).await.is_ok(),
         }
     });
@@ -50,12 +49,14 @@ pub(super) fn respond(ledger: &Arc<ClusterLedger>) {
         if cluster.member_ids().len() < 2 || cluster.can_leave().await.is_err() {
             return;
         }
-        // A task of its own resumes even if the message is canceled.
+        // The work has its own task, so that the node resumes even if the message is canceled.
         let (sender, suspended) = oneshot::channel();
         tasks::spawn(async move {
             let _ = sender.send(ledger.suspend().await);
-            sleep(REMOVAL_TIMEOUT + ledger.host.delay()).await;
-            ledger.resume();
+            let removal = ledger.host.catalog.cluster().removed();
+            if timeout(REMOVAL_TIMEOUT + ledger.host.delay(), removal).await.is_err() {
+                ledger.resume();
+            }
         });
         let _ = suspended.await;
     });

@@ -159,14 +159,14 @@ impl PlanRegistry {
         let includes_stage = |plan: &UsagePlan| {
             plan.api_stages.iter().any(|one| one.api == *api && one.stage == *stage)
         };
-        let mut plans = self.shared.plans.lock();
         for (id, stored) in joined {
-            let known = plans.get(&id).and_then(|plan| plan.limits.as_ref());
+            let known = self.shared.plans.lock().get(&id).and_then(|plan| plan.limits.clone());
             let limits = match known.filter(|(revision, _)| *revision == stored.revision()) {
-                Some((_, limits)) => includes_stage(&limits.plan).then(|| Arc::clone(limits)),
+                Some((_, limits)) => includes_stage(&limits.plan).then_some(limits),
                 None => Some(stored.read()?).filter(includes_stage).map(Limits::new).map(Arc::new),
             };
             let Some(limits) = limits else { continue };
+            let mut plans = self.shared.plans.lock();
             let active = self.shared.activate(&mut plans, id);
             active.limits = Some((stored.revision(), Arc::clone(&limits)));
             let key = active.keys.entry(key.clone()).or_insert_with(|| {

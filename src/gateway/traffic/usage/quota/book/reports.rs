@@ -56,8 +56,9 @@ impl Book {
         }
     }
 
-    pub(crate) fn urgent_tickets(&self) -> Vec<Ticket> {
-        self.urgent.iter().copied().collect()
+    /// The ticket up to which all are urgent, and the single urgent tickets.
+    pub(crate) fn urgent_tickets(&self) -> (Ticket, Vec<Ticket>) {
+        (self.urgent_through, self.urgent.iter().copied().collect())
     }
 
     /// Makes all counts urgent. Returns the last ticket.
@@ -90,7 +91,8 @@ impl Book {
         self.closings += 1;
     }
 
-    /// Ends one closing. After the last one, the node takes a new seat if it has given up its own.
+    /// Undoes one [`Book::close`]. After the last one, the node takes a new seat if it has given up
+    /// its own.
     pub(crate) fn reopen(&mut self) {
         self.closings -= 1;
         self.is_leaving &= self.is_closed();
@@ -331,19 +333,22 @@ impl Book {
     ///
     /// The report has given up the seat, or is an expired first report. Otherwise, the journal lacks
     /// reports that the cluster has. A node with a new ID may have been restored from an older copy,
-    /// whose first report was recorded for a seat that has left since.
+    /// whose counts were recorded for a seat that has left since.
     pub(crate) fn check_pending(&mut self, documents: &Documents<'_>, seat: SeatId) {
         let Some(pending) = self.pending.as_mut().filter(|it| !it.report.is_next(documents)) else {
             return;
         };
         let report = &pending.report;
         let is_expected =
-            report.is_last || report.is_unseated(documents) && report.node == self.node;
+            (report.is_last || report.is_unseated(documents)) && report.node == self.node;
         pending.is_recovered = true;
         self.settle(true);
-        if !is_expected {
+        if !is_expected && !self.recovered.is_empty() {
+            let amount = self.recovered.iter().map(|it| total(&it.2)).fold(0, u64::saturating_add);
             tracing::warn!(
-                "the usage journal is older than the cluster's records; dropping its counts"
+                amount,
+                "the usage journal may be older than the cluster's records; dropping its counts so \
+                 that none is billed twice"
             );
             self.drop_recovered();
         }

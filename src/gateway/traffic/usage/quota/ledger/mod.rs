@@ -167,7 +167,8 @@ impl<H: Host, J: Journal> Ledger<H, J> {
     /// Waits until the urgent counts are committed. They include the keys that have left their plans,
     /// which a reader finds only by their counts.
     pub(crate) async fn flush_urgent(&self) {
-        let tickets = self.book.lock().urgent_tickets();
+        let (through, tickets) = self.book.lock().urgent_tickets();
+        self.until(|book| book.has_reported_through(through)).await;
         self.until(|book| !tickets.iter().any(|ticket| book.is_queued(*ticket))).await;
     }
 
@@ -201,8 +202,8 @@ impl<H: Host, J: Journal> Ledger<H, J> {
         self.book.lock().reopen();
     }
 
-    /// Like [`Ledger::suspend`], for good. If the node keeps its seat, the next process continues from
-    /// the journal.
+    /// Suspends the ledger permanently, and closes the journal. Returns whether the node has given up its
+    /// seat. Otherwise, the next process continues from the journal.
     pub(crate) async fn close(&self) -> bool {
         let has_left = self.suspend().await;
         self.maintain_journal();
