@@ -89,9 +89,16 @@ impl Renewal {
 }
 
 /// The amount by which a lease exceeds what is `needed`, while a member runs a release before 0.5.0.
-pub(super) fn spare_beside_old_nodes(limit: u64, needed: u64, room: u64, members: &Members) -> u64 {
+/// A lost node withholds this amount together with the `waiting` part of `needed`.
+pub(super) fn spare_beside_old_nodes(
+    limit: u64,
+    needed: u64,
+    waiting: u64,
+    room: u64,
+    members: &Members,
+) -> u64 {
     let share = room / (2 * members.all.len().max(1) as u64);
-    let most = (limit / ALLOWANCE_DIVISOR).saturating_sub(1);
+    let most = (limit / ALLOWANCE_DIVISOR).saturating_sub(waiting);
     needed.saturating_mul(GROWTH).max(MIN_SPARE).min(most).min(share)
 }
 
@@ -103,6 +110,14 @@ pub(super) fn has_room_again(available: u64, allowance: u64) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_spare_amount_and_the_waiting_requests_stay_within_one_percent() {
+        for (waiting, expected) in [(1, 14), (8, 7), (15, 0), (40, 0)] {
+            let spare = spare_beside_old_nodes(1500, waiting, waiting, 1000, &Members::default());
+            assert_eq!(spare, expected, "{waiting}");
+        }
+    }
 
     #[test]
     fn a_lease_replaces_an_allowance_only_if_that_does_not_fit() {

@@ -189,12 +189,14 @@ impl Book {
             Some(&self.tallies[slot]).filter(|it| it.ceiling.is_none() && self.has_seat())?;
         let mut account = Account::read(documents, &terms, &tally.key).ok()?;
         let (position, claim) = (account.position(&terms), account.claim(&terms, self.seat));
-        let needed = total(&tally.unreported).saturating_add(self.waiting.get(&slot)?.sum);
+        let waiting = self.waiting.get(&slot)?.sum;
+        let needed = total(&tally.unreported).saturating_add(waiting);
         let room = position.available(claim).checked_sub(needed)?;
         if needed <= claim || account.is_scarce(position) || terms.today == 0 {
             return None;
         }
-        let amount = needed + spare_beside_old_nodes(terms.limit?, needed, room, &self.members);
+        let spare = spare_beside_old_nodes(terms.limit?, needed, waiting, room, &self.members);
+        let amount = needed + spare;
         let lease = Lease { amount, until: terms.last_day, deducted: Some(terms.today) };
         account.set_lease(documents, self.seat, Some(lease)).ok()?;
         Some(account.save(Edit::new().require(&keys::usage_plan(&terms.plan))))
