@@ -29,6 +29,7 @@ use turnpike_waf::{Activity, Geo};
 
 use super::figures::Figures;
 use super::listeners::Sockets;
+use super::shutdown::Signals;
 use super::telemetry::Telemetry;
 use super::{Backends, Config, Error, Options, backends, request_traces, service_proxy, stages};
 use turnpike_observe::tasks;
@@ -54,6 +55,8 @@ pub(super) struct DataPlane {
     pub(super) disconnects: DisconnectCoordinator,
     pub(super) orphans: OrphanedConnections,
     pub(super) telemetry: Telemetry,
+    /// Signals are caught before the plans take their allowances, which only a clean stop gives up.
+    pub(super) signals: Signals,
 }
 
 impl DataPlane {
@@ -70,6 +73,7 @@ impl DataPlane {
         let ((directory, portals), stages) = (directories(config, catalog), compilers(config));
         let tls = Upstream::of_this_machine()?;
         let telemetry = Telemetry::start(config, cluster, catalog, clock, &tls, recorder);
+        let signals = Signals::listen();
         let plans = plans(config, catalog, clock, &stages).await;
         let connections = Registry::default();
         let detector = FailureDetector::start(catalog.clone(), cluster.clone());
@@ -114,6 +118,7 @@ impl DataPlane {
             disconnects,
             orphans,
             telemetry,
+            signals,
         })
     }
 

@@ -73,7 +73,7 @@ use turnpike_traffic::execute::{Owner, Reach};
 use turnpike_traffic::usage::PlanRegistry;
 use turnpike_traffic::websocket::{DisconnectCoordinator, OrphanedConnections, Registry};
 
-use data_plane::{DataPlane, reach};
+use data_plane::DataPlane;
 use departure::Departure;
 use encryption::Encryption;
 use feeds::Feeds;
@@ -189,11 +189,8 @@ impl Node {
         let (cluster, catalog, reporter, _reports) = join(&config, &options).await?;
         let (encryption, root, iam) = secrets(&config, &cluster, &catalog, &clock).await?;
         let (settings, owner) = (settings(&config, &options, &root, &ports)?, owner(&config));
-        // The data plane takes a part of every quota, which only a clean stop returns.
-        let signals = Signals::listen();
         let plane = DataPlane::start(setup, &ports, &catalog, &clock, &iam, &recorder).await?;
-        let reach = reach((&config, &settings), &catalog, &clock, &plane, &iam, &ports);
-        let reach = or_close(reach, &plane.plans).await?;
+        let reach = reach((&config, &settings), &catalog, &clock, &plane, &iam, &ports).await?;
         let control = control(catalog, &clock, iam, &reach, &plane, settings);
         let (control, stacks) = services::add(control, &config, &reach, &plane, &options, admin);
         let shared = Shared {
@@ -237,7 +234,7 @@ impl Node {
             events,
             disconnects: plane.disconnects,
             telemetry: plane.telemetry,
-            signals,
+            signals: plane.signals,
             shared,
             encryption,
             drains: [options.shutdown_delay, config.websocket_drain, config.drain],
@@ -360,6 +357,18 @@ async fn secrets(
     tasks::spawn_local(encryption.clone().renew());
     let iam = root.identities(config, catalog, clock);
     Ok((encryption, root, iam))
+}
+
+/// Connects the data plane with backends and functions.
+async fn reach(
+    setup: (&Config, &Settings),
+    catalog: &Catalog,
+    clock: &Clock,
+    plane: &DataPlane,
+    iam: &Iam,
+    sockets: &listeners::Sockets,
+) -> Result<Reach, Error> {
+    or_close(data_plane::reach(setup, catalog, clock, plane, iam, sockets), &plane.plans).await
 }
 
 /// Gives up this node's allowances if a step of its start has failed.
