@@ -21,6 +21,8 @@ pub(crate) struct Item {
     pub(crate) target: Option<Value>,
     /// Whether one call creates the resource, so that an interruption cannot leave a part of it.
     pub(crate) is_atomic: bool,
+    /// Whether the cluster's resource has a change that no migration can have made.
+    pub(crate) has_local_change: bool,
     label: String,
     pub(crate) findings: RefCell<Vec<Finding>>,
 }
@@ -41,7 +43,16 @@ impl Item {
             false => format!("{kind} {id} ({name:.80})"),
         };
         let (id, findings) = (id.to_owned(), RefCell::default());
-        let item = Self { kind, id, source, target, is_atomic: false, label, findings };
+        let item = Self {
+            kind,
+            id,
+            source,
+            target,
+            is_atomic: false,
+            has_local_change: false,
+            label,
+            findings,
+        };
         if !unknown.is_empty() {
             let advice = "Check whether callers depend on them. A newer release may support them.";
             item.report_all(

@@ -249,6 +249,7 @@ fn decide(item: &Item, source: &str, record: Option<&Record>, overwrite: bool) -
     };
     let has_failed = record.findings.iter().any(|finding| finding.level == Level::Error);
     match (record.source == source, record.target == fingerprint(target)) {
+        _ if record.is_pending() && item.has_local_change && !overwrite => Decision::Conflict,
         _ if record.is_pending() => Decision::Resume,
         (true, true) if !has_failed => Decision::Keep,
         (_, true) => Decision::Copy,
@@ -312,5 +313,13 @@ mod tests {
             let found = [false, true].map(|it| decide(&item, &print(source), record.as_ref(), it));
             assert_eq!(found, expected, "{source} {target:?} {last:?}");
         }
+    }
+
+    #[test]
+    fn a_resumed_copy_does_not_replace_a_deployment_that_was_made_in_the_cluster() {
+        let mut item = Item::new("stage", "id", "", json!({"a": 1}), Some(json!({"a": 2})));
+        item.has_local_change = true;
+        let found = [false, true].map(|it| decide(&item, "", Some(&Record::default()), it));
+        assert_eq!(found, [Decision::Conflict, Decision::Resume]);
     }
 }

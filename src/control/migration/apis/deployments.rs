@@ -30,6 +30,8 @@ const VERSIONS: &str = "documentation/versions";
 pub(super) struct Deployments {
     /// The IDs of those that the cluster had when the run started.
     present: BTreeSet<String>,
+    /// Those of them that were made in the cluster.
+    local: BTreeSet<String>,
     /// The source's deployments that a stage serves, by ID.
     served: BTreeMap<String, Served>,
 }
@@ -68,6 +70,11 @@ impl Deployments {
         pinned(stage).is_some_and(|id| self.present.contains(id))
     }
 
+    /// Whether a stage of the cluster serves a deployment that did not come from the source.
+    pub(super) fn is_local(&self, stage: &Value) -> bool {
+        pinned(stage).is_some_and(|id| self.local.contains(id))
+    }
+
     pub(super) fn exports(&self) -> impl Iterator<Item = &Value> {
         self.served.values().filter_map(|served| match &served.export {
             Export::Document(export) => Some(export),
@@ -86,6 +93,9 @@ impl Deployments {
         item: &Item,
     ) -> Result<()> {
         let mut all = list(run.source, place).await?;
+        let is_copy =
+            |id: &str| all.contains_key(id) || run.records.get(&record_name(place, id)).is_some();
+        self.local = self.present.iter().filter(|id| !is_copy(id)).cloned().collect();
         for stage in stages {
             let Some(id) = pinned(stage) else { continue };
             let members = all.remove(id);

@@ -116,7 +116,8 @@ pub(super) async fn copy(
             take(&mut source, "canarySettings");
         }
         let target = present.remove(&id).map(|it| without(&it, &["lastDeploymentStatusMessage"]));
-        let item = Item::new(KIND, &id, api, source, target);
+        let mut item = Item::new(KIND, &id, api, source, target);
+        item.has_local_change = item.target.as_ref().is_some_and(|it| deployments.is_local(it));
         if let Some(canary) = canary {
             let message = format!(
                 "The canary did not move, because its deployment {canary} cannot be read. All requests go to the stage's deployment."
