@@ -8,14 +8,16 @@ use clap::{Args, Subcommand, ValueEnum};
 use serde_json::{Value, json};
 
 use super::canary_view;
+use super::differences;
 use super::endpoint::Admin;
 use super::feed::Feed;
+use super::items::require_stage;
 use super::output::{self, Output};
 use super::remote::{Remote, encoded};
 use super::rollout_wait::{POLL, Wait};
 use turnpike_import::apis::{ApiType, find_any};
 use turnpike_import::fate::{self, Fate};
-use turnpike_model::json::{text, without_nulls};
+use turnpike_model::json::{items, take, text, without_nulls};
 
 /// Roll out a deployment in steps, and roll it back if it performs worse.
 #[derive(Args)]
@@ -167,7 +169,7 @@ struct Start {
     /// Override a stage variable for the canary.
     #[arg(long, value_name = "NAME=VALUE", value_parser = variable)]
     variable: Vec<(String, String)>,
-    /// Check the plan and print the warnings, without starting the rollout.
+    /// Check the plan and print the differences from the base and the warnings, without starting the rollout.
     #[arg(long, conflicts_with = "wait")]
     dry_run: bool,
     #[command(flatten)]
@@ -248,7 +250,9 @@ fn show(standing: &Value, output: Output) -> anyhow::Result<()> {
 }
 
 async fn place(remote: &Remote, Stage { api, stage }: &Stage) -> anyhow::Result<String> {
-    Ok(fate::path(&find_any(remote, api).await?, stage))
+    let api = find_any(remote, api).await?;
+    require_stage(remote, &api, stage).await?;
+    Ok(fate::path(&api, stage))
 }
 
 /// Creates a deployment that no stage serves. Returns its ID and its path.
@@ -264,9 +268,21 @@ async fn deploy_draft(remote: &Remote, api: &str) -> anyhow::Result<(String, Str
     Ok((id, path))
 }
 
+/// The lines that say how the canary differs from the base, if the node has compared them.
+fn changes(response: &Value) -> String {
+    let Some(found) = response.get("differences") else { return String::new() };
+    let lines = differences::lines(items(found));
+    if lines.is_empty() {
+        return "the canary does not differ from the base\n".to_owned();
+    }
+    let lines = output::lines(lines.iter().map(|line| format!("  {line}")));
+    format!("the canary differs from the base:\n{lines}\n")
+}
+
 impl Start {
     async fn run(&self, remote: &Remote, output: Output) -> anyhow::Result<()> {
         let api = find_any(remote, &self.stage.api).await?;
+        require_stage(remote, &api, &self.stage.stage).await?;
         let place = fate::path(&api, &self.stage.stage);
         let (deployment, created) = match &self.deployment {
             Some(id) => (id.clone(), None),
@@ -278,13 +294,23 @@ impl Start {
         {
             output::mention(format!("warning: can't delete deployment {deployment}: {error:#}"));
         }
-        let response = response?;
-        let warnings = canary_view::warnings(&response);
+        let mut response = response?;
+        let (warnings, changes) = (canary_view::warnings(&response), changes(&response));
+        match output {
+            Output::Table if !changes.is_empty() => output::say(changes.trim_end()),
+            _ => changes.lines().for_each(output::mention),
+        }
         if self.dry_run {
+            take(&mut response, "differences");
             return output
                 .print(&response, warnings + "the rollout can start; nothing was changed");
         }
-        warnings.lines().filter(|_| self.wait.wait).for_each(output::mention);
+        // Without `--wait`, the status follows, which has the warnings about routes.
+        for warning in
+            items(&response["warnings"]).iter().filter(|it| self.wait.wait || it["route"].is_null())
+        {
+            output::mention(format!("warning: {}", text(&warning["message"])));
+        }
         conclude(remote, &place, Some(&deployment), &self.wait, output).await
     }
 

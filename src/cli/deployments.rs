@@ -6,16 +6,16 @@ use time::OffsetDateTime;
 use time::format_description::BorrowedFormatItem;
 use time::macros::format_description;
 
+use super::differences;
 use super::endpoint::Admin;
+use super::items::explain_stage;
 use super::output::{self, Output, cell};
 use super::remote::encoded;
 use turnpike_import::apis::find_any;
-use turnpike_model::json::{items, written};
+use turnpike_model::json::items;
 
 const TIME: &[BorrowedFormatItem<'static>] =
     format_description!("[year]-[month]-[day] [hour]:[minute] UTC");
-/// Maximum length of a value that is shown of a difference.
-const MAX_SHOWN: usize = 60;
 
 /// Show a stage's deployment history, or compare two deployments.
 #[derive(Args)]
@@ -64,7 +64,7 @@ pub(super) async fn show(arguments: History) -> anyhow::Result<()> {
         }
         _ => format!("/_turnpike/deployments/{api}/{}", encoded(&arguments.stage)),
     };
-    let answer = remote.get(&target).await?;
+    let answer = explain_stage(&remote, &api, &arguments.stage, remote.get(&target).await).await?;
     let describe = if arguments.diff.is_empty() { history } else { differences };
     arguments.output.print(&answer, describe(&answer))
 }
@@ -74,13 +74,17 @@ pub(super) async fn roll_back(arguments: Rollback) -> anyhow::Result<()> {
     let api = encoded(&find_any(&remote, &arguments.api).await?);
     let target = format!("/_turnpike/deployments/{api}/{}/rollback", encoded(&arguments.stage));
     let asked = arguments.to.map_or_else(|| json!({}), |id| json!({ "deploymentId": id }));
-    let answer = remote.call("POST", &target, Some(asked)).await?;
+    let answer = remote.call("POST", &target, Some(asked)).await;
+    let answer = explain_stage(&remote, &api, &arguments.stage, answer).await?;
     let id = answer["deploymentId"].as_str().unwrap_or_default();
     if let Some(warning) = answer["warning"].as_str() {
         output::mention(format!(
             "warning: {warning}; to choose another deployment, run `turnpike deployments` and \
              pass its ID to --to"
         ));
+    }
+    if let Some(notice) = answer["notice"].as_str() {
+        output::mention(format!("warning: {notice}"));
     }
     arguments.output.print(&answer, format!("{} serves deployment {id}", arguments.stage))
 }
@@ -104,26 +108,8 @@ fn history(answer: &Value) -> String {
 }
 
 fn differences(answer: &Value) -> String {
-    let lines = items(&answer["differences"]).iter().map(|found| {
-        let part = |name: &str| found[name].as_str().unwrap_or_default();
-        let (of, member) = (part("of"), part("member"));
-        match (found.get("before"), found.get("after")) {
-            (None, _) if member.is_empty() => format!("+ {of}"),
-            (_, None) if member.is_empty() => format!("- {of}"),
-            (before, after) => format!("~ {of}: {member}: {} → {}", value(before), value(after)),
-        }
-    });
-    let lines = output::lines(lines);
+    let lines = output::lines(differences::lines(items(&answer["differences"])));
     if lines.is_empty() { "no differences".to_owned() } else { lines }
-}
-
-/// A value in one line, shortened.
-fn value(value: Option<&Value>) -> String {
-    let text = value.map_or("nothing".to_owned(), written);
-    match text.char_indices().nth(MAX_SHOWN) {
-        Some((end, _)) => format!("{}…", &text[..end]),
-        None => text,
-    }
 }
 
 #[cfg(test)]
@@ -146,23 +132,5 @@ mod tests {
              b            2025-12-23 14:26 UTC  key, aws-cli/2  new\u{fffd}\n\
              a (deleted)  -                     -               -"
         );
-    }
-
-    #[test]
-    fn differences_are_lines() {
-        let answer = json!({"differences": [
-            {"of": "GET /a", "member": "", "after": {}},
-            {"of": "GET /b", "member": "", "before": {}},
-            {"of": "GET /c", "member": "integration.uri", "before": "x".repeat(100), "after": "y"},
-            {"of": "GET /c", "member": "apiKeyRequired", "after": true},
-        ]});
-        let long = format!("{}…", "x".repeat(MAX_SHOWN));
-        assert_eq!(
-            differences(&answer),
-            format!(
-                "+ GET /a\n- GET /b\n~ GET /c: integration.uri: {long} → y\n~ GET /c: apiKeyRequired: nothing → true"
-            )
-        );
-        assert_eq!(differences(&json!({"differences": []})), "no differences");
     }
 }

@@ -6,6 +6,7 @@ use anyhow::{Context, anyhow, bail};
 use clap::{Args, ValueEnum};
 
 use super::endpoint::Admin;
+use super::items::explain_stage;
 use super::output;
 use super::remote::encoded;
 use turnpike_apigateway::openapi::export::Extensions;
@@ -13,7 +14,9 @@ use turnpike_import::apis::{ApiType, find_typed};
 
 /// Export a stage's deployment as an OpenAPI document.
 ///
-/// The document describes the deployed API. It does not include changes made since the deployment.
+/// The document describes the deployed API. It does not include changes made since the deployment,
+/// or the settings of stages and usage plans, such as throttles and quotas. With --extensions, it has
+/// the URLs of this stage's backends.
 #[derive(Args)]
 pub(super) struct Arguments {
     /// API ID, or API name if it is unique.
@@ -57,7 +60,11 @@ pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     };
     let target = kind.path(&api) + &export;
     let accept = if arguments.yaml { "application/yaml" } else { "application/json" };
-    let document = remote.document(&target, accept).await?;
+    let mut document = remote.document(&target, accept).await;
+    if let Some(stage) = &arguments.stage {
+        document = explain_stage(&remote, &api, stage, document).await;
+    }
+    let document = document?;
     match &arguments.file {
         Some(file) => std::fs::write(file, document)
             .with_context(|| format!("can't write {}", file.display())),

@@ -4,6 +4,7 @@ use clap::Args;
 use serde_json::Value;
 
 use super::endpoint::Admin;
+use super::items::explain_stage;
 use super::output::{self, Output};
 use super::remote::encoded;
 use turnpike_import::Client;
@@ -54,7 +55,7 @@ pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     if let Some(status) = &arguments.status {
         path += &format!("&status={}", encoded(status));
     }
-    let list = remote.get(&path).await?;
+    let list = explain_stage(&remote, &api, &arguments.stage, remote.get(&path).await).await?;
     for (field, why) in [
         ("unreachableNodes", "did not respond"),
         ("unsupportedNodes", "runs a release that does not record failures"),

@@ -5,9 +5,10 @@ use serde_json::Value;
 
 use super::output;
 use super::remote::{Remote, encoded};
-use turnpike_import::all;
-use turnpike_import::apis::{ApiType, find_any, find_typed};
+use turnpike_import::apis::{ApiType, find_any, find_typed, stages};
+use turnpike_import::{Client, all};
 use turnpike_model::json::text;
+use turnpike_model::spelling::likely;
 use turnpike_observe::clock::rfc3339;
 
 /// The ID of the API with this name or ID, which may be a WebSocket API. Fails unless the API has
@@ -22,8 +23,43 @@ pub(super) async fn api_with_stage(
         // The stages of a WebSocket API have the same paths as those of an HTTP API.
         Err(error) => (ApiType::Http, find_any(remote, wanted).await.map_err(|_| error)?),
     };
-    remote.get(&format!("{}/stages/{}", kind.path(&api), encoded(stage))).await?;
+    let found = remote.get(&format!("{}/stages/{}", kind.path(&api), encoded(stage))).await;
+    explain_stage(remote, &api, stage, found).await?;
     Ok(api)
+}
+
+/// Passes on the result of a call about a stage. If the call has failed because the API with this ID
+/// has no such stage, the error lists the API's stages.
+pub(super) async fn explain_stage<T>(
+    remote: &Remote,
+    api: &str,
+    stage: &str,
+    result: anyhow::Result<T>,
+) -> anyhow::Result<T> {
+    if result.as_ref().is_err_and(|error| matches!(remote.status_of(error), Some(400 | 404))) {
+        require_stage(remote, api, stage).await?;
+    }
+    result
+}
+
+/// Fails if the API with this ID has no such stage. A caller who may not list the stages passes.
+pub(super) async fn require_stage(remote: &Remote, api: &str, stage: &str) -> anyhow::Result<()> {
+    let listed = match stages(remote, ApiType::Rest, api).await {
+        Err(_) => stages(remote, ApiType::Http, api).await,
+        listed => listed,
+    };
+    let Ok(listed) = listed else { return Ok(()) };
+    let names: Vec<&str> = listed.iter().map(|it| text(&it["stageName"])).collect();
+    let advice = match likely(stage, names.iter().copied()) {
+        _ if names.contains(&stage) => return Ok(()),
+        _ if names.is_empty() => "it has not been deployed".to_owned(),
+        Some(meant) => format!("did you mean {meant}? Its stages are {}", names.join(", ")),
+        None => format!("its stages are {}", names.join(", ")),
+    };
+    // Scripts look for either of the first two phrases, depending on the command.
+    bail!(
+        "Invalid stage identifier specified '{stage}': the stage does not exist in the API {api}; {advice}"
+    )
 }
 
 /// The ID of the usage plan with this name or ID.

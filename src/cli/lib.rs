@@ -14,6 +14,7 @@ mod connections;
 mod convert;
 mod counted;
 mod deployments;
+mod differences;
 mod docs;
 mod doctor;
 mod emulator;
@@ -51,6 +52,7 @@ mod unflagged;
 mod upgrade;
 mod usage;
 mod users;
+mod variables;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -58,6 +60,7 @@ use std::process::ExitCode;
 use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use settings_file::SettingsFile;
+use turnpike_apigateway::mistakes::Mistake;
 
 /// A self-hosted implementation of Amazon API Gateway.
 ///
@@ -139,7 +142,14 @@ pub fn run() -> ExitCode {
             return ExitCode::SUCCESS;
         }
     };
-    match carry_out(command, &matches, completed.file.as_ref()) {
+    let mistakes = variables::mistakes(&Command::command());
+    // `doctor` has the mistakes in its table, and a function's process has the function's variables.
+    if !matches!(command.command, Sub::Doctor(_) | Sub::FunctionProcess(_)) {
+        for Mistake { problem, remedy, .. } in &mistakes {
+            output::mention(format!("turnpike: warning: {problem}; {remedy}"));
+        }
+    }
+    match carry_out(command, &matches, completed.file.as_ref(), mistakes) {
         Ok(_) if output::is_incomplete() => ExitCode::FAILURE,
         Ok(status) => status,
         Err(error) => {
@@ -150,17 +160,19 @@ pub fn run() -> ExitCode {
     }
 }
 
-/// `file` is the settings file, if the command takes one and it is given.
+/// `file` is the settings file, if the command takes one and it is given. `mistakes` are those of the
+/// environment.
 fn carry_out(
     command: Command,
     matches: &ArgMatches,
     file: Option<&SettingsFile>,
+    mistakes: Vec<Mistake>,
 ) -> anyhow::Result<ExitCode> {
     match command.command {
         Sub::Quickstart(arguments) => quickstart::run(arguments),
-        Sub::Serve(arguments) => serve::run(*arguments, file),
+        Sub::Serve(arguments) => serve::run(*arguments, file, mistakes),
         Sub::Config(arguments) => config::run(&arguments, matches, file),
-        Sub::Doctor(arguments) => return doctor::run(arguments, file),
+        Sub::Doctor(arguments) => return doctor::run(arguments, file, &mistakes),
         Sub::Upgrade(arguments) => return arguments.run(),
         Sub::Env(arguments) => env::run(&arguments),
         Sub::Cluster(arguments) => block_on(cluster::run(arguments)),

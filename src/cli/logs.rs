@@ -9,6 +9,7 @@ use time::macros::format_description;
 
 use super::endpoint::Admin;
 use super::feed::Feed;
+use super::items::explain_stage;
 use super::output::{self, Output};
 use super::remote::{Refused, Remote, encoded};
 use turnpike_import::apis::{ApiType, find_any};
@@ -101,7 +102,8 @@ async fn groups(remote: &Remote, arguments: &Arguments) -> anyhow::Result<BTreeS
         true => (ApiType::Rest, rest_execution_group(&api, name)),
         false => (ApiType::Http, socket_execution_group(&api, name)),
     };
-    let stage = remote.get(&format!("{}/stages/{}", kind.path(&api), encoded(name))).await?;
+    let stage = remote.get(&format!("{}/stages/{}", kind.path(&api), encoded(name))).await;
+    let stage = explain_stage(remote, &api, name, stage).await?;
     let access =
         stage["accessLogSettings"]["destinationArn"].as_str().and_then(Destination::of_arn);
     if access.is_none() && !has_level(&stage) {

@@ -1,4 +1,4 @@
-//! Tests that the generated parts of `docs/settings.md` and `docs/metrics.md` say what the code
+//! Tests that the generated parts of the manual, such as `docs/settings.md`, say what the code
 //! says.
 
 use std::fs;
@@ -8,6 +8,7 @@ use clap::builder::StyledStr;
 use clap::{Arg, Command, CommandFactory};
 
 use turnpike_model::rest::behavior::{DIFFERENCES, Row};
+use turnpike_model::tags::{TAGS, Tag};
 use turnpike_observe::metrics;
 
 /// Everything below this line of a page is generated; what stands above is written by hand.
@@ -43,6 +44,20 @@ fn the_page_of_behavior_versions_is_complete() {
         page += &format!("| {subject} | `{since}` | {before} | {after} | {remedy} |\n");
     }
     compare("behavior-versions.md", &page);
+}
+
+#[test]
+fn the_page_of_tags_is_complete() {
+    let mut page =
+        "| tag | former name | resources | values | purpose |\n| --- | --- | --- | --- | --- |\n"
+            .to_owned();
+    for tag @ Tag { name, expected, purpose, section, .. } in TAGS {
+        let former = if tag.key() == *name { String::new() } else { format!("`{}`", tag.key()) };
+        let (resources, values) = (tag.holders_in_words(), expected.replace('*', "`*`"));
+        page +=
+            &format!("| [`{name}`]({section}) | {former} | {resources} | {values} | {purpose} |\n");
+    }
+    compare("tags.md", &page);
 }
 
 /// Compares the generated part of a page; rewrites it first where the environment asks for that.

@@ -1,6 +1,7 @@
 //! Calls to a node, signed as any AWS client signs them.
 
 use std::cell::RefCell;
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,7 +17,7 @@ use super::output;
 use turnpike_aws::client::{Scope, Session};
 use turnpike_aws::protocol::{JSON_1_1, Request, ServiceError, query};
 use turnpike_catalog::usage::INCOMPLETE;
-use turnpike_control::{PublicUrl, WAS_SAVED};
+use turnpike_control::{FAULTY_DEPLOYMENT, MISTAKE, PublicUrl, ROLLOUT_ENDED, WAS_SAVED};
 use turnpike_http::client::{Proxy, builder, plain_builder};
 use turnpike_identity::sigv4::{self, Credentials};
 use turnpike_import::Client;
@@ -96,8 +97,8 @@ pub(super) struct Remote {
     service: &'static str,
     clock: Clock,
     status: OnceCell<Value>,
-    /// The last warning about incomplete usage. Every page of a report repeats it.
-    incomplete: RefCell<String>,
+    /// The warnings that were printed. The pages of a report and the calls of an import repeat them.
+    shown: RefCell<HashSet<String>>,
 }
 
 impl Remote {
@@ -128,7 +129,7 @@ impl Remote {
             service: "apigateway",
             clock: Clock::system(),
             status: OnceCell::new(),
-            incomplete: RefCell::default(),
+            shown: RefCell::default(),
         })
     }
 
@@ -280,9 +281,10 @@ impl Remote {
         if status.is_success() {
             let warnings = response.headers().get_all("x-turnpike-warning");
             for warning in warnings.iter().filter_map(|value| value.to_str().ok()) {
-                if warning.starts_with(WAS_SAVED)
-                    || (warning.starts_with(INCOMPLETE)
-                        && self.incomplete.replace(warning.to_owned()) != warning)
+                if [WAS_SAVED, MISTAKE, ROLLOUT_ENDED, FAULTY_DEPLOYMENT, INCOMPLETE]
+                    .iter()
+                    .any(|start| warning.starts_with(start))
+                    && self.shown.borrow_mut().insert(warning.to_owned())
                 {
                     output::mention(format!("warning: {warning}"));
                 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::acme::Authority;
 use super::encryption::KeySource;
+use turnpike_apigateway::mistakes::Mistake;
 use turnpike_aws::client::issuers::StandIn;
 use turnpike_cluster::{JoinToken, Secret, Start, Timing, Tuning};
 use turnpike_control::{AwsCallers, PublicUrl};
@@ -148,6 +149,8 @@ pub struct Options {
     /// Whether programs on this machine may use the emulator through the edge listener without
     /// credentials.
     pub shares_emulator: bool,
+    /// The mistakes in the node's environment, for the list of warnings.
+    pub mistakes: Vec<Mistake>,
 }
 
 impl Default for Options {
@@ -167,6 +170,7 @@ impl Default for Options {
             s3_url: None,
             keeps_buckets: false,
             shares_emulator: false,
+            mistakes: Vec::new(),
         }
     }
 }

@@ -62,6 +62,7 @@ use std::time::Duration;
 use actix::Arbiter;
 use futures_util::future::LocalBoxFuture;
 use tokio::time::{Instant, timeout_at};
+use turnpike_apigateway::mistakes::MistakeFinder;
 use turnpike_cluster::Cluster;
 
 use turnpike_catalog::{Catalog, keys};
@@ -183,8 +184,7 @@ impl Node {
     }
 
     async fn assemble(config: Config, options: Options) -> Result<Self, Error> {
-        let (recorder, ports) = (Recorder::install()?, listeners::bind(&config, &options)?);
-        let (clock, admin) = (Clock::system(), ports.admin_address()?);
+        let (clock, (recorder, ports, admin)) = (Clock::system(), claim(&config, &options)?);
         let setup = (&config, &options, geo_file::load(&options).map_err(Error::GeoDatabase)?);
         let (cluster, catalog, reporter, _reports) = join(&config, &options).await?;
         let (encryption, root, iam) = secrets(&config, &cluster, &catalog, &clock).await?;
@@ -213,6 +213,7 @@ impl Node {
             reach,
             rollouts: plane.rollouts,
             undeployed: Default::default(),
+            mistakes: MistakeFinder::new(&options.mistakes),
             plans: plane.plans,
             registry: plane.connections,
             resumable: plane.resumable,
@@ -412,6 +413,16 @@ fn start_tasks(shared: &Shared, config: &Config, orphans: OrphanedConnections) {
     audit::start(shared, config);
     let sales = turnpike_sales::Sales::new(shared.control.catalog.clone(), shared.clock.clone());
     tasks::spawn_local(sales.run(config.destinations.clone()));
+}
+
+/// Claims what a process has only once: the metrics recorder, and the ports with the admin address.
+fn claim(
+    config: &Config,
+    options: &Options,
+) -> Result<(Recorder, listeners::Sockets, std::net::SocketAddr), Error> {
+    let (recorder, ports) = (Recorder::install()?, listeners::bind(config, options)?);
+    let admin = ports.admin_address()?;
+    Ok((recorder, ports, admin))
 }
 
 /// Whose APIs these are.

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use turnpike_apigateway::mistakes::MistakeFinder;
 use turnpike_cluster::Cluster;
 
 use super::departure::Departure;
@@ -41,6 +42,8 @@ pub(super) struct Shared {
     pub(super) reach: Reach,
     pub(super) rollouts: Rollouts,
     pub(super) undeployed: Undeployed,
+    /// Lists the settings that are probably mistaken.
+    pub(super) mistakes: MistakeFinder,
     pub(super) metrics: turnpike_cloudwatch::Metrics,
     pub(super) figures: Figures,
     /// Keys and usage plans.

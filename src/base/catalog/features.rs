@@ -77,6 +77,7 @@ features! {
     5 {
         BEHAVIOR_0_5 = "the behavior version 0.5",
         LITERAL_PATHS = "the tag turnpike:paths",
+        PREFIXED_TAGS = "this name of a tag",
         STREAM_LIFETIMES = "the tag turnpike:max-stream-seconds",
         USAGE_REPORTS = "reports of usage",
     }

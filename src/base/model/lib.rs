@@ -3,6 +3,7 @@
 //! These types are what the catalog stores. Clients see others: the control planes translate, so
 //! that their format follows AWS's API while the stored documents can evolve independently.
 
+pub mod active_tags;
 pub mod annotations;
 pub mod arn;
 pub mod balancer;
@@ -28,6 +29,8 @@ pub mod portal_site;
 pub mod readings;
 pub mod rest;
 pub mod sampling;
+pub mod spelling;
+pub mod tags;
 pub mod text;
 pub mod throttling;
 pub mod waf;

@@ -4,6 +4,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::active_tags::{ActiveTags, tagged};
 use crate::id::{ApiId, StageName};
 use crate::rest::{Strings, Verb, spelled};
 
@@ -74,7 +75,12 @@ pub struct Product {
     pub modified: i64,
     /// Tags.
     pub tags: Strings,
+    /// The newer names among the tags that act.
+    #[serde(default, skip_serializing_if = "ActiveTags::is_empty")]
+    pub active_tags: ActiveTags,
 }
+
+tagged!(Product);
 
 /// The order of a product's pages, by their IDs.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -17,6 +17,7 @@ use std::process::ExitCode;
 use clap::Args;
 use serde::Serialize;
 use serde_json::json;
+use turnpike_apigateway::mistakes::Mistake;
 use turnpike_cluster::Start;
 
 use super::output::{self, Output};
@@ -89,8 +90,18 @@ impl Finding {
     }
 }
 
-pub(super) fn run(arguments: Arguments, file: Option<&SettingsFile>) -> anyhow::Result<ExitCode> {
-    let findings = find(*arguments.serve, file)?;
+pub(super) fn run(
+    arguments: Arguments,
+    file: Option<&SettingsFile>,
+    mistakes: &[Mistake],
+) -> anyhow::Result<ExitCode> {
+    let mut findings = find(*arguments.serve, file)?;
+    for Mistake { resource, problem, remedy } in mistakes {
+        // A running node reports its own environment, which is usually the same.
+        if findings.iter().all(|finding| finding.message != *problem) {
+            findings.push(Finding::warning(resource, problem, remedy));
+        }
+    }
     let rows: Vec<Vec<String>> = findings.iter().map(Finding::row).collect();
     let table = output::table(&["CHECK", "STATE", "WHAT", "WHAT TO DO"], &rows);
     arguments.output.print(&json!({ "findings": findings }), table)?;

@@ -10,7 +10,7 @@ use turnpike_identity::sigv4::Credentials;
 use super::{Finding, web_acls};
 use crate::cluster::{cluster_status, secret_rotation, throttles};
 use crate::remote::{Remote, STATUS};
-use turnpike_model::json::items;
+use turnpike_model::json::{items, text};
 use turnpike_node::Config;
 
 /// Difference of two clocks, in milliseconds, from which on quotas are counted for the wrong day
@@ -25,13 +25,14 @@ pub(super) async fn check(config: &Config, is_running: bool) -> Vec<Finding> {
         return vec![Finding::ok("clock", message)];
     }
     match ask(config).await {
-        Ok([status, clocks, throttling, web_acls]) => {
+        Ok([status, clocks, throttling, web_acls, warnings]) => {
             let mut findings = commits(&status);
             findings.extend(members(&status));
             findings.extend(secret(&status["secret"]));
             findings.extend(throttle_scope(&throttling));
             findings.extend(web_acls::check(&web_acls));
             findings.extend(items(&clocks["clocks"]).iter().filter_map(clock));
+            findings.extend(mistakes(&warnings));
             findings
         }
         Err(error) => {
@@ -42,7 +43,7 @@ pub(super) async fn check(config: &Config, is_running: bool) -> Vec<Finding> {
     }
 }
 
-async fn ask(config: &Config) -> anyhow::Result<[Value; 4]> {
+async fn ask(config: &Config) -> anyhow::Result<[Value; 5]> {
     // Where signatures are off, any are taken.
     let credentials = config.root.clone().unwrap_or_else(|| Credentials {
         access_key_id: "none".to_owned(),
@@ -56,7 +57,22 @@ async fn ask(config: &Config) -> anyhow::Result<[Value; 4]> {
     // A node of 0.2.0 has neither throttle settings nor web ACLs.
     let throttling = remote.get(throttles::PATH).await.unwrap_or_default();
     let web_acls = remote.get(web_acls::PATH).await.unwrap_or_default();
-    Ok([status, clocks, throttling, web_acls])
+    let warnings = remote.get("/_turnpike/warnings").await.unwrap_or_default();
+    Ok([status, clocks, throttling, web_acls, warnings])
+}
+
+/// The settings in the cluster that probably do not do what their operators meant.
+fn mistakes(response: &Value) -> Vec<Finding> {
+    let listed = items(&response["warnings"]);
+    let finding = |it: &Value| {
+        Finding::warning(text(&it["resource"]), text(&it["problem"]), text(&it["remedy"]))
+    };
+    let mut findings: Vec<_> = listed.iter().map(finding).collect();
+    if let Some(count) = response["count"].as_u64().filter(|count| *count > listed.len() as u64) {
+        let message = format!("only {} of {count} mistaken settings are listed", listed.len());
+        findings.push(Finding::warning("cluster", message, "correct these, and run doctor again"));
+    }
+    findings
 }
 
 /// An address that a node listens on, as this machine reaches it.

@@ -1,10 +1,11 @@
 //! `turnpike import`: creates or updates an API from an OpenAPI document, after showing the changes.
 
 mod next_steps;
+mod preview;
 
 use std::path::PathBuf;
 
-use anyhow::ensure;
+use anyhow::{bail, ensure};
 use clap::Args;
 use serde_json::Value;
 
@@ -13,22 +14,21 @@ use super::output::{self, Output};
 use super::remote::Remote;
 use super::rollout_wait::Wait;
 pub(super) use next_steps::first_steps;
-use turnpike_apigateway::adapter::Repair;
 use turnpike_http::client::Destinations;
 use turnpike_import::source::Source;
 use turnpike_import::{Imported, Options, Plan, backend};
-use turnpike_model::json::{items, text};
+use turnpike_model::json::items;
 
 /// Create or update an API from an OpenAPI document.
 ///
 /// The document can be Swagger 2.0, OpenAPI 3.0 or OpenAPI 3.1, in JSON or YAML. The command repairs
 /// what AWS would reject and reports each change. If an API is named after the document's title,
-/// the command shows the differences and updates that API. Without --stage, existing stages keep
+/// the command shows the differences and updates that API. It keeps the settings that were added to
+/// the API since, such as a policy or an authorizer. Without --stage, existing stages keep
 /// their deployments unless they use auto-deploy.
 #[derive(Args)]
 pub(super) struct Arguments {
     /// Path or URL of the document. With --route, it is optional.
-    #[arg(required_unless_present = "route")]
     file: Option<PathBuf>,
     #[command(flatten)]
     options: Options,
@@ -37,6 +37,9 @@ pub(super) struct Arguments {
     /// Apply the changes without confirmation.
     #[arg(long)]
     yes: bool,
+    /// Show the changes with their old and new values, and change nothing.
+    #[arg(long, conflicts_with = "wait")]
+    dry_run: bool,
     #[command(flatten)]
     admin: Admin,
     /// Output format.
@@ -45,17 +48,27 @@ pub(super) struct Arguments {
 }
 
 pub(super) async fn run(arguments: Arguments) -> anyhow::Result<()> {
-    let Arguments { file, options, wait, yes, admin, output } = arguments;
+    let Arguments { file, options, wait, yes, dry_run, admin, output } = arguments;
     let source = match &file {
         Some(file) => Source::read(file).await?,
-        None => Source::empty(),
+        None if options.has_routes() => Source::empty(),
+        None => bail!(
+            "name an OpenAPI document, or proxy a whole service with --backend URL --route 'ANY /' \
+             --route 'ANY /{{proxy+}}'"
+        ),
     };
     let remote = admin.remote()?;
     let plan = Plan::new(&remote, &options, source).await?;
     plan.notes.iter().for_each(output::mention);
+    if wait.wait && options.stage.is_none() {
+        output::mention("warning: --wait has no effect without --stage");
+    }
     if output == Output::Table {
-        output::say(difference(&plan.planned, plan.known(), &plan.repairs));
-        plan.quota_change.iter().for_each(output::say);
+        output::say(output::lines(preview::of(&plan)));
+    } else {
+        preview::openings(&plan)
+            .iter()
+            .for_each(|line| output::mention(format!("warning: {line}")));
     }
     ensure!(
         file.is_some()
@@ -63,18 +76,23 @@ pub(super) async fn run(arguments: Arguments) -> anyhow::Result<()> {
         "without a document, this import would remove parts of the API; name its document or all \
          of its routes, or add --mode merge for a REST API"
     );
+    if dry_run {
+        check_backend(&options).await;
+        let planned = plan.to_json(&Imported { api: Value::Null, published: None });
+        return output.print(&planned, "this was a dry run; nothing was changed");
+    }
     // A new API replaces nothing, so the one-command form needs no confirmation for it.
-    let is_confirmed = yes || !plan.changes_api() || (plan.known().is_none() && options.adapts());
+    let is_harmless = !plan.changes_api() || (plan.known().is_none() && options.adapts());
+    let is_confirmed = yes || is_harmless && plan.stages.misspelling.is_none();
+    if let Some(warning) = plan.stages.misspelling.as_ref().filter(|_| output == Output::Json) {
+        output::mention(format!("warning: {warning}"));
+    }
     ensure!(
         is_confirmed || output::confirm("Apply these changes?")?,
         "the import was canceled; nothing was changed"
     );
     let mut imported = plan.apply(&remote, &options).await?;
-    if let Some(url) = options.backend.as_ref().filter(|_| options.stage.is_some())
-        && let Some(warning) = backend::check(url, &Destinations::any(), "this machine").await
-    {
-        output::mention(format!("warning: {warning}"));
-    }
+    check_backend(&options).await;
     // The output comes first even after a rollback, because a new API key is printed only once.
     let mut waited = Ok(());
     if let Some(published) = imported.published.as_mut().filter(|_| wait.wait) {
@@ -88,6 +106,14 @@ pub(super) async fn run(arguments: Arguments) -> anyhow::Result<()> {
         Output::Table => output::say(output::lines(result(&remote, &plan, &imported).await)),
     }
     waited
+}
+
+async fn check_backend(options: &Options) {
+    if let Some(url) = options.backend.as_ref().filter(|_| options.stage.is_some())
+        && let Some(warning) = backend::check(url, &Destinations::any(), "this machine").await
+    {
+        output::mention(format!("warning: {warning}"));
+    }
 }
 
 async fn result(remote: &Remote, plan: &Plan, imported: &Imported) -> Vec<String> {
@@ -109,54 +135,4 @@ async fn result(remote: &Remote, plan: &Plan, imported: &Imported) -> Vec<String
         lines.extend(next_steps::of(remote, plan.kind, id, plan.known().is_some()).await);
     }
     lines
-}
-
-/// What would change, for people: a line each, with a sign before it.
-fn difference(planned: &Value, known: Option<&str>, repairs: &[Repair]) -> String {
-    let name = planned["name"].as_str().unwrap_or_default();
-    let changes = items(&planned["changes"]);
-    let head = match known {
-        Some(id) if changes.is_empty() => format!("{name} ({id}) already matches the document"),
-        Some(id) => format!("{name} ({id}) changes:"),
-        None => format!("{name} is new:"),
-    };
-    let mut lines = vec![head];
-    for change in changes {
-        let sign = match change["change"].as_str() {
-            Some("added") => '+',
-            Some("removed") => '-',
-            _ => '~',
-        };
-        lines.push(format!("  {sign} {} {}", text(&change["kind"]), text(&change["name"])));
-    }
-    for (sign, list) in [('!', "warnings"), ('i', "importInfo")] {
-        lines.extend(items(&planned[list]).iter().map(|it| format!("  {sign} {}", text(it))));
-    }
-    if !repairs.is_empty() {
-        lines.push("adapted the document:".to_owned());
-        lines.extend(repairs.iter().map(|it| format!("  * {}: {}", it.place, it.change)));
-    }
-    output::lines(lines)
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-
-    #[test]
-    fn differences_are_readable() {
-        let change = |how: &str, name: &str| json!({"change": how, "kind": "method", "name": name});
-        let planned = json!({"name": "Pets", "warnings": ["paths./a: odd"], "changes": [
-            change("added", "GET /a"), change("changed", "PUT /a"), change("removed", "ANY /b"),
-        ]});
-        assert_eq!(
-            difference(&planned, Some("x1"), &[]),
-            "Pets (x1) changes:\n  + method GET /a\n  ~ method PUT /a\n  - method ANY /b\n  ! paths./a: odd"
-        );
-        let same = json!({"name": "Pets", "changes": []});
-        assert_eq!(difference(&same, Some("x1"), &[]), "Pets (x1) already matches the document");
-        assert_eq!(difference(&same, None, &[]), "Pets is new:");
-    }
 }

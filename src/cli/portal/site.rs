@@ -5,6 +5,7 @@ use clap::Args;
 use serde_json::{Value, json};
 
 use super::api::{Portal, portals};
+use crate::items::require_stage;
 use crate::items::table;
 use crate::output::{self, Outcome, Progress};
 use crate::remote::{Remote, encoded};
@@ -82,6 +83,7 @@ pub(super) async fn add(
     let progress = Progress::new();
     progress.show("creating the pages");
     let api = find_any(remote, api).await?;
+    require_stage(remote, &api, stage).await?;
     let found = portal.find(remote).await?;
     let id = match &found {
         Some(id) => id.clone(),

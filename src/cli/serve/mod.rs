@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use anyhow::bail;
 use tokio::runtime::Handle;
+use turnpike_apigateway::mistakes::Mistake;
 use turnpike_cluster::Start;
 
 use super::secrets::Secrets;
@@ -52,12 +53,17 @@ pub(super) fn in_system<T>(task: impl Future<Output = T>) -> T {
     result
 }
 
-pub(super) fn run(arguments: Arguments, file: Option<&SettingsFile>) -> anyhow::Result<()> {
+pub(super) fn run(
+    arguments: Arguments,
+    file: Option<&SettingsFile>,
+    mistakes: Vec<Mistake>,
+) -> anyhow::Result<()> {
     log::start("info,sled=warn,actix_server=warn");
     if let Some(warning) = file.and_then(SettingsFile::warning) {
         tracing::warn!("{warning}");
     }
-    let (secrets, options) = (arguments.secrets(file), arguments.options());
+    let (secrets, mut options) = (arguments.secrets(file), arguments.options());
+    options.mistakes = mistakes;
     let config = config(arguments, &secrets)?;
     let data = config.data.clone();
     in_system(async move {

@@ -4,8 +4,8 @@ use futures_util::future::LocalBoxFuture;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::apigateway::tagging::require_version;
 use crate::apigatewayv2::resume_auto_deploy;
+use crate::own_tags::feature_of_version;
 use turnpike_catalog::{Edit, keys};
 use turnpike_control::wire::{Answer, Error};
 use turnpike_control::{Control, retry_on_conflict};
@@ -80,7 +80,7 @@ pub fn change<'a>(
                 let names = BehaviorVersion::NAMES.join(", ");
                 Error::bad_request(format!("Invalid behavior version: expected one of {names}."))
             })?;
-        require_version(&control.catalog, version).await?;
+        control.catalog.require(feature_of_version(version)).await.map_err(Error::conflict)?;
         if retry_on_conflict(async || store(control, &api, version).await).await? {
             resume_auto_deploy(control, api.clone()).await?;
         }

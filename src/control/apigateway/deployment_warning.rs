@@ -1,7 +1,7 @@
 //! The warning about the settings of a deployment that cannot work.
 
-use turnpike_control::Control;
 use turnpike_control::wire::Answer;
+use turnpike_control::{Control, FAULTY_DEPLOYMENT};
 use turnpike_model::id::ApiId;
 use turnpike_model::work::Meter;
 
@@ -36,8 +36,7 @@ pub(crate) async fn of(
     if findings.len() > MAX_LISTED {
         listed.push(format!("and {} more", findings.len() - MAX_LISTED));
     }
-    (!listed.is_empty())
-        .then(|| format!("The deployment has settings that cannot work: {}", listed.join("; ")))
+    (!listed.is_empty()).then(|| format!("{FAULTY_DEPLOYMENT}{}", listed.join("; ")))
 }
 
 /// Logs the warning, if there is one, and adds it to the response as a header.

@@ -9,15 +9,16 @@ use std::sync::{Arc, Mutex, PoisonError};
 use bytes::Bytes;
 use serde_json::{Value, json};
 
+use crate::readers::{authorize, not_found};
 use crate::{apigateway, apigatewayv2};
 use turnpike_catalog::{Documents, Stamp, keys};
 use turnpike_control::Control;
-use turnpike_control::access::Need;
 use turnpike_control::wire::{Answer, Error};
 use turnpike_iam::Caller;
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
-use turnpike_model::rest::{ROLLOUT_TAG, Strings};
-use turnpike_model::{arn, http, rest};
+use turnpike_model::rest::ROLLOUT_TAG;
+use turnpike_model::tags::Tagged;
+use turnpike_model::{http, rest};
 use turnpike_rollouts::difference::{self, MAX_DIFFERENCES, Parts};
 
 /// Maximum number of stages in a summary.
@@ -28,11 +29,6 @@ const MAX_NAMED: usize = 1000;
 const MAX_CACHED: usize = 64;
 /// Maximum total size of the cached summaries, in bytes.
 const MAX_CACHED_BYTES: usize = 8 << 20;
-
-/// The lists that a caller must be allowed to read, because a comparison reveals their contents.
-const REST_LISTS: &str = "resources models authorizers requestvalidators gatewayresponses stages";
-const V2_LISTS: &str = "routes routes/*/routeresponses integrations \
-                        integrations/*/integrationresponses models authorizers stages";
 
 /// Compares APIs with their stages. Clones share the cache.
 #[derive(Clone, Default)]
@@ -125,29 +121,6 @@ impl Current {
     }
 }
 
-/// Rejects a caller who may not read the whole API. Returns the revision of the API's document.
-fn authorize(control: &Control, caller: &Caller, api: &ApiId) -> Result<u64, Error> {
-    let (collection, lists, revision, name, tags) = control.catalog.read(|documents| {
-        if let Some(it) = documents.get(&keys::rest_api(api))? {
-            return Ok(("restapis", REST_LISTS, it.revision, it.value.name, it.value.tags));
-        }
-        let it = documents.get(&keys::api(api))?.ok_or_else(|| not_found(api))?;
-        Ok::<_, Error>(("apis", V2_LISTS, it.revision, it.value.name, it.value.tags))
-    })?;
-    let region = &control.settings.region;
-    let arn = format!("arn:{}:apigateway:{region}::/{collection}/{api}", arn::partition(region));
-    let need = |arn: &str| Need::new("apigateway:GET", arn).with_tags(&tags, &Strings::new(), &[]);
-    need(&arn).with_key("apigateway:resource/apiname", [name]).check(caller)?;
-    for list in lists.split_whitespace() {
-        need(&format!("{arn}/{list}")).check(caller)?;
-    }
-    Ok(revision)
-}
-
-fn not_found(api: &ApiId) -> Error {
-    Error::not_found(format!("Invalid API identifier specified {api}"))
-}
-
 /// The stamp of all documents below an API that a summary depends on. Deployments never change.
 fn stamp(documents: &Documents<'_>, api: &ApiId) -> Stamp {
     let stamps = [
@@ -207,7 +180,7 @@ fn current(documents: &Documents<'_>, api: &ApiId) -> Result<Current, Error> {
 
 fn stages(documents: &Documents<'_>, api: &ApiId) -> Result<Vec<Served>, Error> {
     let rest = documents.list(&keys::stages(api))?.into_iter().map(|stage| Served {
-        starts_rollout: stage.value.tags.contains_key(ROLLOUT_TAG)
+        starts_rollout: stage.value.tag(ROLLOUT_TAG).is_some()
             && stage.value.served().shown().canary.is_none(),
         name: stage.value.name,
         deployment: Some(stage.value.deployment),
@@ -215,8 +188,7 @@ fn stages(documents: &Documents<'_>, api: &ApiId) -> Result<Vec<Served>, Error> 
         auto_deploy: false,
     });
     let v2 = documents.list(&keys::api_stages(api))?.into_iter().map(|stage| Served {
-        starts_rollout: stage.value.tags.contains_key(ROLLOUT_TAG)
-            && stage.value.deployment.is_some(),
+        starts_rollout: stage.value.tag(ROLLOUT_TAG).is_some() && stage.value.deployment.is_some(),
         name: stage.value.name,
         deployment: stage.value.deployment,
         canary: stage.value.canary.map(|canary| canary.deployment),

@@ -56,7 +56,10 @@ pub use public_url::{ApiAddress, PublicUrl, stage_path};
 pub use service::{
     Callers, Consistency, Context, Effect, Operation, Output, Parsed, Protocol, Route, Run, Service,
 };
-pub use warnings::{AWS_REJECTS, FOREIGN_PACKAGE, NO_EFFECT, WAS_SAVED, Warnings};
+pub use warnings::{
+    AWS_REJECTS, FAULTY_DEPLOYMENT, FOREIGN_PACKAGE, MISTAKE, NO_EFFECT, ROLLOUT_ENDED, WAS_SAVED,
+    Warnings,
+};
 
 /// The control plane of one node. Cheap to clone.
 #[derive(Clone)]

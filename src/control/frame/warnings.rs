@@ -18,6 +18,14 @@ pub const WAS_SAVED: &str = "The change was saved, but ";
 pub const FOREIGN_PACKAGE: &str = "The package's native code is built for ";
 /// The start of a warning about a web ACL's override that names no rule.
 pub const NO_EFFECT: &str = "An override has no effect: ";
+/// The start of a warning about a setting that probably does not do what the caller meant.
+pub const MISTAKE: &str = "Check this setting: ";
+/// The start of a warning about a rollout that the call has ended.
+pub const ROLLOUT_ENDED: &str = "This change ends the rollout of deployment ";
+/// The start of a warning about a deployment whose requests will fail.
+pub const FAULTY_DEPLOYMENT: &str = "The deployment has settings that cannot work: ";
+/// Maximum length of a warning about a mistake, in characters.
+const MAX_MISTAKE: usize = 600;
 /// Maximum number of warnings of a call.
 const MAX_WARNINGS: usize = 10;
 /// Maximum number of inputs that a node logs as tolerated.
@@ -60,6 +68,15 @@ impl Control {
             Some(warnings) => warnings.add(warning),
             None => tracing::warn!("{warning}"),
         }
+    }
+
+    /// Warns about a setting that probably does not do what the caller meant. Both arguments may
+    /// quote the caller's text.
+    pub fn warn_of_mistake(&self, problem: &str, remedy: &str) {
+        let printable =
+            |sign: char| if sign == ' ' || sign.is_ascii_graphic() { sign } else { '?' };
+        let warning = format!("{MISTAKE}{problem}; {remedy}");
+        self.warn(warning.chars().take(MAX_MISTAKE).map(printable).collect());
     }
 
     /// Whether new functions stop recursive loops, as at AWS. The scripts of a cluster that was

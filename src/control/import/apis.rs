@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use crate::client::{Client, all};
 use turnpike_mapping::query::encoded;
+use turnpike_model::json::items;
 
 /// The types of APIs that OpenAPI describes.
 #[derive(Clone, Copy, PartialEq, ValueEnum)]
@@ -81,6 +82,16 @@ pub async fn find_typed(client: &dyn Client, wanted: &str) -> anyhow::Result<(Ap
         }
     }
     Ok((ApiType::Rest, choose(wanted, rest?)?))
+}
+
+/// The stages of an API. A WebSocket API has the type of an HTTP API here.
+pub async fn stages(client: &dyn Client, kind: ApiType, api: &str) -> anyhow::Result<Vec<Value>> {
+    let target = format!("{}/stages", kind.path(api));
+    match kind {
+        // This list has no pages.
+        ApiType::Rest => Ok(items(&client.call("GET", &target, None).await?["item"]).to_vec()),
+        ApiType::Http => all(client, &format!("{target}?"), "items").await,
+    }
 }
 
 fn choose(wanted: &str, named: Vec<String>) -> anyhow::Result<String> {

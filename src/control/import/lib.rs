@@ -6,8 +6,10 @@
 
 mod plan;
 
+mod advice;
 mod protection;
 mod publish;
+mod stage_review;
 
 mod options;
 mod usage_plan;
@@ -23,3 +25,4 @@ pub use client::{Client, all};
 pub use options::Options;
 pub use plan::{Imported, Plan, dry};
 pub use publish::Published;
+pub use stage_review::StageReview;

@@ -6,7 +6,8 @@ use serde_json::Value;
 
 use crate::apis::ApiType;
 use crate::usage_plan::Quota;
-use turnpike_model::http::DEFAULT;
+use turnpike_mapping::query::encoded;
+use turnpike_model::http::{Cors, DEFAULT};
 use turnpike_model::json::members;
 use turnpike_model::rest::Verb;
 use turnpike_model::text::is_alphanumeric_or;
@@ -35,7 +36,11 @@ pub struct Options {
     /// Limit the requests of each key, such as 1000/day; implies --require-api-key.
     #[arg(long, value_name = "COUNT/PERIOD", value_parser = Quota::parse, requires = "stage")]
     pub(crate) quota: Option<Quota>,
-    /// Allow an update to remove a method's API key requirement or authorizer.
+    /// Let web pages of this origin call the API, such as https://app.example.com or '*'; repeatable.
+    #[arg(long, value_name = "ORIGIN", value_parser = origin, value_delimiter = ',')]
+    pub(crate) cors: Vec<String>,
+    /// Allow an update to remove a key requirement or an authorizer that an earlier import declared,
+    /// or to add an open method among protected ones.
     #[arg(long)]
     pub(crate) allow_unprotected: bool,
     /// Type of the API [default: the existing API's type, or rest for a new API].
@@ -51,7 +56,7 @@ pub struct Options {
     #[arg(long)]
     pub(crate) name: Option<String>,
     /// How to treat parts of the API that are not in the document.
-    #[arg(long, value_enum, default_value_t = Mode::Overwrite)]
+    #[arg(long, value_enum, default_value_t = Mode::Update)]
     pub(crate) mode: Mode,
     /// Whether the document's base path becomes part of the API's paths.
     #[arg(long, value_enum, default_value_t = BasePath::Ignore)]
@@ -66,9 +71,11 @@ pub struct Options {
 
 #[derive(Clone, Copy, PartialEq, ValueEnum)]
 pub(crate) enum Mode {
-    /// Keep them
+    /// Remove those that an earlier import declared, and keep those that were added otherwise
+    Update,
+    /// Keep them all
     Merge,
-    /// Remove them
+    /// Remove them all
     Overwrite,
 }
 
@@ -98,12 +105,29 @@ fn backend(text: &str) -> Result<String, &'static str> {
     if text.contains(['?', '#', ' ']) || url.authority().contains('@') {
         return Err("the URL must not contain credentials, a query, a fragment or a space");
     }
+    // The parser would lowercase the name of a stage variable in the host, or escape it in the path.
+    if text.contains("${") {
+        return Ok(text.to_owned());
+    }
     // The parser adds a slash, but a slash that the user wrote turns off the base path.
     let has_path = text.split_once("//").is_some_and(|(_, rest)| rest.contains('/'));
     Ok(url.origin().ascii_serialization() + if has_path { url.path() } else { "" })
 }
 
+fn origin(text: &str) -> Result<String, &'static str> {
+    let text = text.trim().trim_end_matches('/');
+    if !Cors::is_page_origin(text) || text.contains(['?', '#', '@']) {
+        return Err("expected an origin without a path, such as https://app.example.com, or *");
+    }
+    // Browsers omit the default port.
+    let url = Url::parse(text).ok().filter(|url| url.origin().is_tuple() && !text.contains('*'));
+    Ok(url.map_or_else(|| text.to_owned(), |url| url.origin().ascii_serialization()))
+}
+
 fn route(text: &str) -> Result<(Verb, String), &'static str> {
+    if text == DEFAULT {
+        return Err("to proxy every path, use --route 'ANY /' --route 'ANY /{proxy+}'");
+    }
     let parsed = match text.split_whitespace().collect::<Vec<_>>()[..] {
         [verb, path] if path.starts_with('/') && !path.contains(['?', '#']) => {
             Verb::parse(&verb.to_ascii_uppercase()).map(|verb| (verb, path.to_owned()))
@@ -136,13 +160,46 @@ impl Options {
         })
     }
 
+    /// Whether the options name routes, which can take the place of a document.
+    pub fn has_routes(&self) -> bool {
+        !self.route.is_empty()
+    }
+
     pub(crate) fn requires_key(&self) -> bool {
         self.require_api_key || self.quota.is_some()
+    }
+
+    /// The parameters that make AWS's import operation act for this command.
+    pub(crate) fn command_parameters(&self, mode: Mode) -> String {
+        let keep = match mode {
+            Mode::Overwrite => "nothing",
+            Mode::Update | Mode::Merge if self.allow_unprotected => "unprotected",
+            Mode::Update | Mode::Merge => "all",
+        };
+        let mut parameters = format!("&turnpike-keep={keep}");
+        if !self.cors.is_empty() {
+            parameters += &format!("&turnpike-cors={}", encoded(&self.cors.join(" ")));
+        }
+        if self.requires_key() || !self.cors.is_empty() {
+            parameters += "&turnpike-preflights=open";
+        }
+        parameters
     }
 
     /// Returns `true` if an option needs the document's content, and not only its bytes.
     pub fn adapts(&self) -> bool {
         self.backend.is_some() || self.stage.is_some() || self.validate || self.requires_key()
+    }
+}
+
+impl BasePath {
+    /// The number of the base path's first segments that are left out.
+    pub(crate) fn skipped(self) -> usize {
+        match self {
+            Self::Ignore => usize::MAX,
+            Self::Prepend => 0,
+            Self::Split => 1,
+        }
     }
 }
 

@@ -6,21 +6,24 @@ use serde_json::{Value, json};
 
 use crate::apis::ApiType;
 use crate::client::Client;
-use crate::options::{BasePath, EndpointType, Mode, Options, word};
+use crate::options::{EndpointType, Mode, Options, word};
 use crate::publish::{self, Published};
 use crate::source::Source;
-use crate::{protection, usage_plan};
+use crate::stage_review::StageReview;
+use crate::{advice, protection, usage_plan};
 use turnpike_apigateway::adapter::{self, Document, Operation, Repair};
 use turnpike_apigateway::openapi;
 use turnpike_control::text_file;
 use turnpike_model::http::{DEFAULT, FEATURES_TAG};
 use turnpike_model::json::{items, text};
+use turnpike_model::tags::{Tag, shown_value};
 
 /// The call that imports a document.
 struct Import {
     /// The id of the API that it changes; none if it makes one.
     known: Option<String>,
     verb: &'static str,
+    /// AWS's call, without the command's own parameters.
     target: String,
     body: Vec<u8>,
 }
@@ -31,13 +34,16 @@ struct Prepared {
     source: Source,
     /// `None` if the document can't be parsed; the node then reports why.
     document: Option<Document>,
+    /// The warnings about options that affect nothing.
+    warnings: Vec<String>,
 }
 
 /// An import that has changed nothing yet.
 pub struct Plan {
     /// The API's type.
     pub kind: ApiType,
-    /// The response to the dry run, with the API's `name`, its `changes` and `warnings`.
+    /// The response to the dry run, with the API's `name`, its `changes`, their `differences`, what is
+    /// `kept`, and `warnings`.
     pub planned: Value,
     /// The changes that were made to the document.
     pub repairs: Vec<Repair>,
@@ -47,6 +53,8 @@ pub struct Plan {
     pub notes: Vec<String>,
     /// Describes the change of an existing plan's quota.
     pub quota_change: Option<String>,
+    /// What the import means for the stages of an existing API.
+    pub stages: StageReview,
     operations: Vec<Operation>,
     import: Import,
 }
@@ -67,30 +75,54 @@ impl Plan {
         source: Source,
     ) -> LocalBoxFuture<'a, anyhow::Result<Self>> {
         Box::pin(async move {
-            let Prepared { kind, source, document } = prepare(client, options, source).await?;
-            let skipped = match options.base_path {
-                BasePath::Ignore => usize::MAX,
-                BasePath::Prepend => 0,
-                BasePath::Split => 1,
-            };
-            let operations = document.as_ref().map(|it| it.operations(skipped)).unwrap_or_default();
+            let Prepared { kind, source, document, mut warnings } =
+                prepare(client, options, source).await?;
+            let skipped = options.base_path.skipped();
+            let mut operations =
+                document.as_ref().map(|it| it.operations(skipped)).unwrap_or_default();
+            let mut serious = Vec::new();
+            if let Some(document) = &document {
+                warnings.extend(advice::unused_options(options, document, &operations));
+                serious.extend(advice::unused_backend(options, document));
+            }
             let repairs = document.map(Document::into_repairs).unwrap_or_default();
             let unproxied = without_integration(&operations, options)?;
             let import = match kind {
                 ApiType::Rest => of_rest_api(client, options, source.bytes).await?,
                 ApiType::Http => of_http_api(client, options, &source).await?,
             };
-            let Import { known, verb, target, body } = &import;
-            check_access(client, options, (kind, known.as_deref()), &operations).await?;
-            let planned = client.send_document(verb, &dry(target), body.clone()).await?;
-            let notes = notes(client, options, kind, text(&planned["name"]), body).await?;
-            let quota_change = match (known, &options.stage, &options.quota) {
-                (Some(api), Some(stage), Some(quota)) => {
-                    usage_plan::change(client, (api, stage), quota).await?
+            if options.stage.is_some() && options.requires_key() {
+                let listed = client.call("GET", "/usageplans?limit=1", None).await;
+                listed.context("can't provide an API key: failed to read the usage plans")?;
+            }
+            let mut planned = import.rehearse(client, options).await?;
+            protection::complete(&mut operations, &planned);
+            let (mut stages, mut quota_change) = (StageReview::default(), None);
+            if let Some(api) = &import.known {
+                check_access(client, options, (kind, api), &operations, &planned).await?;
+                stages =
+                    StageReview::new(client, (kind, api), options.stage.as_deref(), &planned).await;
+                if let Some((stage, quota)) = options.stage.as_ref().zip(options.quota.as_ref()) {
+                    quota_change = usage_plan::change(client, (api, stage), quota).await?;
                 }
-                _ => None,
-            };
-            Ok(Self { kind, planned, repairs, unproxied, notes, quota_change, operations, import })
+            }
+            serious.extend(stages.misspelling.iter().chain(&stages.losses).cloned());
+            warnings.extend(advice::kept_protection(options, &planned));
+            add_warnings(&mut planned, options, serious, warnings)?;
+            let mut notes = notes(client, options, kind, &planned, &import).await?;
+            notes.extend(advice::missing_root(options, &operations));
+            notes.append(&mut stages.notes);
+            Ok(Self {
+                kind,
+                planned,
+                repairs,
+                unproxied,
+                notes,
+                quota_change,
+                stages,
+                operations,
+                import,
+            })
         })
     }
 
@@ -104,6 +136,16 @@ impl Plan {
         self.import.known.is_none() || !items(&self.planned["changes"]).is_empty()
     }
 
+    /// One line for each setting that the import keeps although the document does not have it.
+    pub fn kept(&self) -> Vec<String> {
+        advice::kept(&self.planned)
+    }
+
+    /// One line for each setting that new routes get from an existing one.
+    pub fn inherited(&self) -> Vec<String> {
+        advice::inherited(&self.planned)
+    }
+
     /// Imports the document, and deploys the API if the options name a stage.
     pub fn apply<'a>(
         &'a self,
@@ -112,11 +154,9 @@ impl Plan {
     ) -> LocalBoxFuture<'a, anyhow::Result<Imported>> {
         Box::pin(async move {
             let Import { verb, target, body, .. } = &self.import;
-            let api = if self.changes_api() {
-                client.send_document(verb, target, body.clone()).await?
-            } else {
-                client.call("GET", target.split('?').next().unwrap_or_default(), None).await?
-            };
+            // Even without changes, the node has to record what this document declares.
+            let target = format!("{target}{}", options.command_parameters(options.mode));
+            let api = client.send_document(verb, &target, body.clone()).await?;
             let Some(stage) = &options.stage else { return Ok(Imported { api, published: None }) };
 
             let published =
@@ -132,6 +172,10 @@ impl Plan {
             "api": api, "changes": self.planned["changes"], "warnings": self.planned["warnings"],
             "repairs": self.repairs, "withoutIntegration": self.unproxied,
         });
+        for member in ["differences", "kept", "inherited"] {
+            result[member] = items(&self.planned[member]).into();
+        }
+        result["undeployed"] = json!(self.stages.undeployed);
         if let Some(change) = &self.quota_change {
             result["quotaChange"] = json!(change);
         }
@@ -142,14 +186,65 @@ impl Plan {
     }
 }
 
+impl Import {
+    /// Makes the dry run.
+    async fn rehearse(&self, client: &dyn Client, options: &Options) -> anyhow::Result<Value> {
+        let send = |mode| {
+            let target = format!("{}{}", self.target, options.command_parameters(mode));
+            client.send_document(self.verb, &dry(&target), self.body.clone())
+        };
+        let error = match send(options.mode).await {
+            Ok(planned) if planned["kept"].is_null() && !options.cors.is_empty() => {
+                bail!("the node runs a release without --cors; upgrade it first")
+            }
+            Ok(planned) => return Ok(planned),
+            Err(error) => error,
+        };
+        let keeps = self.known.is_some() && options.mode != Mode::Overwrite;
+        if keeps && client.status_of(&error) == Some(400) && send(Mode::Overwrite).await.is_ok() {
+            bail!(
+                "the document conflicts with a setting that was added to the API; change that \
+                 setting, or remove all such settings with --mode overwrite: {error:#}"
+            );
+        }
+        Err(error)
+    }
+}
+
+/// Adds the command's own warnings to those of the dry run. The `serious` ones concern who gets the
+/// requests, so they fail with `--fail-on-warnings`.
+fn add_warnings(
+    planned: &mut Value,
+    options: &Options,
+    mut serious: Vec<String>,
+    others: Vec<String>,
+) -> anyhow::Result<()> {
+    serious.extend(items(&planned["misspelledPools"]).iter().map(|it| text(it).to_owned()));
+    ensure!(
+        serious.is_empty() || !options.fail_on_warnings,
+        "Warnings found during import: {}",
+        serious.join("; ")
+    );
+    let own = serious.into_iter().chain(others).map(Value::from);
+    planned["warnings"] = items(&planned["warnings"]).iter().cloned().chain(own).collect();
+    Ok(())
+}
+
 async fn notes(
     client: &dyn Client,
     options: &Options,
     kind: ApiType,
-    name: &str,
-    body: &[u8],
+    planned: &Value,
+    Import { known, body, .. }: &Import,
 ) -> anyhow::Result<Vec<String>> {
-    let mut notes = Vec::new();
+    let (mut notes, name) = (Vec::new(), text(&planned["name"]));
+    if known.is_some() && planned["kept"].is_null() && options.mode != Mode::Overwrite {
+        notes.push(
+            "warning: the node runs a release before 0.5.0, so the import resets the settings that \
+             the document does not have"
+                .to_owned(),
+        );
+    }
     let has_payloads =
         || text_file::decode(body).is_ok_and(|text| text.contains("payloadFormatVersion"));
     if kind == ApiType::Rest && options.kind.is_none() && has_payloads() {
@@ -194,27 +289,48 @@ async fn prepare(
         kind == ApiType::Http || options.stage.as_deref() != Some(DEFAULT),
         "only HTTP APIs have a $default stage; choose another name or add --type http"
     );
+    let mut warnings = Vec::new();
     if let Some(document) = &mut document {
-        options.route.iter().for_each(|(verb, path)| document.add_route(*verb, path));
+        warnings = add_routes(options, document);
+        let mut features_tag = None;
         let mut http_features = (kind == ApiType::Http).then(String::new);
         if kind == ApiType::Http
             && options.adapts()
             && let Some(id) = find(client, options, kind, &title.unwrap_or_default()).await?
         {
             let api = client.call("GET", &kind.path(&id), None).await?;
-            http_features = Some(text(&api["tags"][FEATURES_TAG]).to_owned());
+            http_features =
+                Some(shown_value(&api["tags"], FEATURES_TAG).unwrap_or_default().to_owned());
+            features_tag = Tag::named(FEATURES_TAG)
+                .map(|tag| tag.name)
+                .filter(|name| api["tags"][name].is_string());
         }
         let additions = adapter::Options {
             backend: options.backend.clone(),
             validate: options.validate,
             require_api_key: options.requires_key(),
             http_features,
+            features_tag,
             max_copied: source.max_expansion,
         };
         document.adapt(&additions).map_err(invalid)?;
         source.bytes = document.changed().unwrap_or(source.bytes);
     }
-    Ok(Prepared { kind, source, document })
+    Ok(Prepared { kind, source, document, warnings })
+}
+
+/// Adds the routes of the options, and returns the warnings.
+fn add_routes(options: &Options, document: &mut Document) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for (verb, path) in &options.route {
+        if !document.add_route(*verb, path) {
+            warnings.push(format!(
+                "--route '{verb} {path}' has no effect, because the document has it"
+            ));
+        }
+    }
+    warnings.extend(advice::other_backends(options, document));
+    warnings
 }
 
 /// The methods that lack an integration. They are an error if the API is to be deployed.
@@ -233,30 +349,32 @@ fn without_integration(operations: &[Operation], options: &Options) -> anyhow::R
     Ok(lacking)
 }
 
-/// Fails before any change if the import would open protected methods, or lock callers out.
+/// Fails before any change if the import would open protected methods, or add open ones among them.
 async fn check_access(
     client: &dyn Client,
     options: &Options,
-    (kind, known): (ApiType, Option<&str>),
+    api: (ApiType, &str),
     operations: &[Operation],
+    planned: &Value,
 ) -> anyhow::Result<()> {
-    if options.stage.is_some() && options.requires_key() {
-        let listed = client.call("GET", "/usageplans?limit=1", None).await;
-        listed.context("can't provide an API key: failed to read the usage plans")?;
-    }
     // Scripts that use none of the newer options keep working as before.
-    let Some(api) = known.filter(|_| options.adapts() && !options.allow_unprotected) else {
+    if !options.adapts() || options.allow_unprotected {
         return Ok(());
-    };
-    let losses = protection::losses(client, (kind, api), operations).await;
-    let losses = losses.context(
+    }
+    let exposed = protection::exposed(client, api, operations, planned).await.context(
         "can't check which methods are protected; add --allow-unprotected to skip the check",
     )?;
     ensure!(
-        losses.is_empty(),
+        exposed.losses.is_empty(),
         "this import would remove the protection of {}; add --require-api-key, declare the \
          authorizer in the document, or confirm with --allow-unprotected",
-        losses.join(", ")
+        exposed.losses.join(", ")
+    );
+    ensure!(
+        exposed.additions.is_empty(),
+        "this import would add {} without protection among protected methods; declare their security \
+         in the document, give them `security: []`, or confirm with --allow-unprotected",
+        exposed.additions.join(", ")
     );
     Ok(())
 }
@@ -289,7 +407,8 @@ async fn of_rest_api(
         Some(id) => {
             let api = ApiType::Rest.path(id);
             check_type(client, &api, options.endpoint_type).await?;
-            ("PUT", format!("{api}?mode={}&{settings}", word(options.mode)))
+            let mode = if options.mode == Mode::Merge { Mode::Merge } else { Mode::Overwrite };
+            ("PUT", format!("{api}?mode={}&{settings}", word(mode)))
         }
         None => ("POST", create(options.endpoint_type.unwrap_or(EndpointType::Edge))),
     };

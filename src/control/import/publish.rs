@@ -15,6 +15,7 @@ use turnpike_model::arn;
 use turnpike_model::connection::PASSTHROUGH_TAG;
 use turnpike_model::json::text;
 use turnpike_model::rest::ROLLOUT_TAG;
+use turnpike_model::tags::{Tag, shown_value};
 
 /// A deployed stage.
 pub struct Published {
@@ -61,7 +62,7 @@ pub(crate) async fn publish(
     let standing = client.call("GET", &fate::path(id, stage), None).await;
     let found =
         client.call("GET", &format!("{}/stages/{}", kind.path(id), encoded(stage)), None).await;
-    let is_direct = found.as_ref().is_ok_and(|it| it["tags"][ROLLOUT_TAG].is_null());
+    let is_direct = found.as_ref().is_ok_and(|it| shown_value(&it["tags"], ROLLOUT_TAG).is_none());
     if let (Ok(standing), Ok(found)) = (&standing, &found)
         && found["autoDeploy"] == true
         && !is_direct
@@ -99,7 +100,13 @@ async fn enable_tunnels(
     let region = client.region();
     let partition = arn::partition(region);
     let arn = format!("arn:{partition}:apigateway:{region}::/{apis}/{id}/stages/{stage}");
-    let body = json!({"tags": {PASSTHROUGH_TAG: "on"}});
+    let found =
+        client.call("GET", &format!("{}/stages/{}", kind.path(id), encoded(stage)), None).await;
+    let present = found.unwrap_or_default()["tags"].take();
+    // Nodes of earlier releases know only the former name.
+    let name = Tag::named(PASSTHROUGH_TAG)
+        .map_or(PASSTHROUGH_TAG, |tag| tag.name_among(&present, PASSTHROUGH_TAG));
+    let body = json!({"tags": {name: "on"}});
     client.call(verb, &format!("{tags}/{}", encoded(&arn)), Some(body)).await.map(drop)
 }
 

@@ -15,6 +15,7 @@ use turnpike_model::rest::behavior::BehaviorVersion;
 use turnpike_model::rest::{
     self, Authorizer, DomainName, EndpointType, Integration, IntegrationType, Strings, Verb,
 };
+use turnpike_model::tags::{Tagged, acting};
 
 /// The base or the canary of a stage.
 pub(crate) struct Served {
@@ -146,7 +147,7 @@ impl Served {
             api: api.id,
             name: api.name,
             stage: stage.name.clone(),
-            stage_tags: stage.tags.clone(),
+            stage_tags: acting(stage),
             is_websocket_api: false,
             snapshot_bytes,
             has_path_readings: PathReading::of_tags(api_tags) != PathReading::Literal,
@@ -186,10 +187,10 @@ impl Served {
             behavior: BehaviorVersion::stated(api.behavior, &api.tags),
             is_http_api,
             is_private: false,
-            has_cache: is_http_api && stage.tags.contains_key(http::CACHE_TAG),
+            has_cache: is_http_api && stage.tag(http::CACHE_TAG).is_some(),
             compresses: false,
             stage: stage.name.clone(),
-            stage_tags: stage.tags.clone(),
+            stage_tags: acting(stage),
             is_websocket_api: !is_http_api,
             snapshot_bytes,
             has_path_readings: is_http_api

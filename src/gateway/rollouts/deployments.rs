@@ -91,6 +91,11 @@ impl Rollouts {
         })
     }
 
+    /// Whether a stage deploys every change of its API, which also ends the effect of a rollback.
+    pub fn deploys_automatically(&self, api: &ApiId, stage: &StageName) -> Result<bool, Error> {
+        Ok(self.look(api, stage)?.stage.is_some_and(|stage| stage.deploys_automatically()))
+    }
+
     fn parts(&self, api: &ApiId, id: &DeploymentId) -> Result<Parts, Error> {
         parts_of_deployment(self.catalog(), api, id)?.ok_or_else(|| Error::NoDeployment(id.clone()))
     }

@@ -6,8 +6,11 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 use turnpike_catalog::{Catalog, keys};
 use turnpike_model::id::{ApiId, DeploymentId};
+use turnpike_model::tags::{self, CORS_TAG, PREFLIGHTS_TAG, Tagged};
 use turnpike_model::text::capitalized;
 use turnpike_model::{http, rest};
+
+use crate::openings::Openings;
 
 /// Maximum number of differences that are listed.
 pub const MAX_DIFFERENCES: usize = 1000;
@@ -27,6 +30,9 @@ pub struct Difference {
     /// Its value in the later one; absent if it was removed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub after: Option<Value>,
+    /// Whether the change may let in callers or input that the earlier deployment kept out.
+    #[serde(rename = "opensAccess", skip_serializing_if = "std::ops::Not::not")]
+    pub opens_access: bool,
 }
 
 /// The parts of a deployment, by what people call them.
@@ -51,7 +57,7 @@ pub fn parts_of_deployment(
 
 /// The parts of a REST API's deployment.
 pub fn parts_of_rest(snapshot: &rest::Snapshot) -> Parts {
-    let mut parts = Parts::from([("API".to_owned(), part(&snapshot.api))]);
+    let mut parts = Parts::from([("API".to_owned(), api_part(&snapshot.api))]);
     for resource in &snapshot.resources {
         let methods = resource.methods.iter();
         parts.extend(
@@ -69,7 +75,7 @@ pub fn parts_of_rest(snapshot: &rest::Snapshot) -> Parts {
 
 /// The parts of a deployment of an API of V2. A route has its integration with it.
 pub fn parts_of_http(snapshot: &http::Snapshot) -> Parts {
-    let mut parts = Parts::from([("API".to_owned(), part(&snapshot.api))]);
+    let mut parts = Parts::from([("API".to_owned(), api_part(&snapshot.api))]);
     let integrations: HashMap<_, _> =
         snapshot.integrations.iter().map(|found| (&found.integration.id, found)).collect();
     for route in &snapshot.routes {
@@ -95,7 +101,20 @@ fn named<'a, T: Serialize>(
     all.iter().map(move |one| (format!("{kind} {}", name(one)), part(one)))
 }
 
-fn part(of: &impl Serialize) -> Value {
+/// An API's own settings, with the tags that take effect by a deployment.
+fn api_part(api: &(impl Serialize + Tagged)) -> Value {
+    let (mut shown, mut tags) = (part(api), tags::acting(api));
+    tags.retain(|key, _| {
+        [CORS_TAG, PREFLIGHTS_TAG, http::TRANSFER_MODE_TAG].contains(&key.as_str())
+    });
+    for (key, value) in tags {
+        shown[format!("tags.{key}")] = value.into();
+    }
+    shown
+}
+
+/// A stored type as a part.
+pub fn part(of: &impl Serialize) -> Value {
     plain(serde_json::to_value(of).unwrap_or_default())
 }
 
@@ -105,7 +124,8 @@ fn plain(value: Value) -> Value {
     match value {
         Value::Object(members) => {
             let kept = members.into_iter().filter(|(name, value)| {
-                !value.is_null() && !matches!(name.as_str(), "id" | "created" | "tags")
+                !value.is_null()
+                    && !matches!(name.as_str(), "id" | "created" | "tags" | "active_tags")
             });
             let shown = kept.map(|(name, value)| {
                 let is_map = USER_MAPS.iter().any(|suffix| name.ends_with(suffix));
@@ -128,14 +148,25 @@ fn spelled(name: &str) -> String {
     words.fold(first, |name, word| name + &capitalized(word))
 }
 
-/// What has changed from one deployment to another, in the order of their parts' names.
+/// What has changed from one deployment to another. The changes that may let someone in are first,
+/// and otherwise the order is that of the parts' names.
 pub fn differences(before: &Parts, after: &Parts) -> Vec<Difference> {
-    let mut found = Vec::new();
+    let openings = Openings::new(before, after);
+    let (mut opening, mut others) = (Vec::new(), Vec::new());
     let names: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
     for name in names {
+        let mut found = Vec::new();
         compare(name, "", before.get(name), after.get(name), &mut found);
+        for mut difference in found {
+            let values = (difference.before.as_ref(), difference.after.as_ref());
+            difference.opens_access = openings.include(name, &difference.member, values);
+            let list = if difference.opens_access { &mut opening } else { &mut others };
+            if list.len() < MAX_DIFFERENCES {
+                list.push(difference);
+            }
+        }
     }
-    found
+    opening.into_iter().chain(others).take(MAX_DIFFERENCES).collect()
 }
 
 /// The names of the parts that were added, removed or changed.
@@ -158,7 +189,13 @@ fn compare(
         return compare_members(of, member, (one, other), found);
     }
     let (of, member) = (of.to_owned(), member.to_owned());
-    found.push(Difference { of, member, before: before.cloned(), after: after.cloned() });
+    found.push(Difference {
+        of,
+        member,
+        before: before.cloned(),
+        after: after.cloned(),
+        opens_access: false,
+    });
 }
 
 fn compare_members(

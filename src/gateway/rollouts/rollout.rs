@@ -37,7 +37,7 @@ pub(crate) fn key(api: &ApiId, stage: &StageName) -> Key<StageRollouts> {
 pub struct Rollout {
     /// Its number; the first of a stage is 1.
     pub number: u64,
-    /// What the stage served when it began, or was changed to since.
+    /// What the stage served when it began.
     pub base: Option<DeploymentId>,
     /// The canary as the rollout has set it. If the stage has another one, somebody else has
     /// changed it.

@@ -4,11 +4,12 @@ use turnpike_catalog::{Documents, Edit, Error, Stored, keys};
 use turnpike_model::http;
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
 use turnpike_model::rest::{self, Canary, History, ROLLOUT_TAG, Strings};
+use turnpike_model::tags::Tagged;
 
 use crate::leftovers::release;
 
 /// Who has set a promoted deployment, as the stage's history shows it.
-const BY: &str = "a rollout";
+pub const BY_ROLLOUT: &str = "a rollout";
 
 /// A stage as it was read.
 #[derive(Clone)]
@@ -45,6 +46,28 @@ impl Stage {
         Ok(documents.get(&keys::api_stage(api, name))?.map(Self::Http))
     }
 
+    /// The stage's name.
+    pub(crate) fn name(&self) -> &StageName {
+        match self {
+            Self::Rest(stage) => &stage.value.name,
+            Self::Http(stage) => &stage.value.name,
+        }
+    }
+
+    /// The stage variables, and the format of the access log.
+    pub(crate) fn variables_and_log_format(&self) -> (&Strings, &str) {
+        let (variables, log) = match self {
+            Self::Rest(stage) => (&stage.value.variables, &stage.value.access_log),
+            Self::Http(stage) => (&stage.value.variables, &stage.value.access_log),
+        };
+        (variables, log.as_ref().and_then(|log| log.format.as_deref()).unwrap_or_default())
+    }
+
+    /// Whether the stage deploys every change of its API.
+    pub(crate) fn deploys_automatically(&self) -> bool {
+        matches!(self, Self::Http(stage) if stage.value.auto_deploy)
+    }
+
     /// The stage's own deployment.
     pub(crate) fn deployment(&self) -> Option<&DeploymentId> {
         match self {
@@ -69,11 +92,10 @@ impl Stage {
 
     /// The plan of the stage's tag.
     pub(crate) fn tagged_plan(&self) -> Option<&str> {
-        let tags = match self {
-            Self::Rest(stage) => &stage.value.tags,
-            Self::Http(stage) => &stage.value.tags,
-        };
-        tags.get(ROLLOUT_TAG).map(String::as_str)
+        match self {
+            Self::Rest(stage) => stage.value.tag(ROLLOUT_TAG),
+            Self::Http(stage) => stage.value.tag(ROLLOUT_TAG),
+        }
     }
 
     /// The deployments that it has served.
@@ -100,7 +122,7 @@ impl Stage {
             Change::Serve(deployment, _) => Some(deployment),
             Change::Promote | Change::RollBack => None,
         };
-        let by = if let Change::Serve(_, by) = change { by } else { BY };
+        let by = if let Change::Serve(_, by) = change { by } else { BY_ROLLOUT };
         match self {
             Self::Rest(found) => {
                 let mut stage = rest::Stage { updated: now, ..found.value.clone() };

@@ -1,14 +1,23 @@
 //! Starts rollouts, after checking what the new deployment would break.
 
 use futures_util::future::BoxFuture;
+use serde_json::{Value, json};
 use turnpike_catalog::{Catalog, Feature};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
 use turnpike_model::rest::{ROLLOUT_TAG, Strings};
+use turnpike_model::tags::Tagged;
 
+use crate::difference::{Difference, differences, parts_of_deployment};
 use crate::error::Error;
+use crate::plan::Plan;
 use crate::rollouts::{Rollouts, Start};
+use crate::stage::Stage;
 use crate::turn::{self, Wish};
+use crate::unused;
 use crate::warnings::{Warning, is_websocket};
+
+/// The name of the stage variables among the parts of a comparison.
+const VARIABLES: &str = "stage variables";
 
 /// The result of a request to start a rollout.
 pub struct Started {
@@ -16,6 +25,8 @@ pub struct Started {
     pub index: Option<u64>,
     /// The problems that were found before the start.
     pub warnings: Vec<Warning>,
+    /// What differs between the base and the canary, including the canary's variables.
+    pub differences: Vec<Difference>,
 }
 
 impl Rollouts {
@@ -39,21 +50,58 @@ impl Rollouts {
             }
             let mut warnings = self.warnings((api, stage), found, &deployment).await?;
             warnings.extend(Warning::of_plan(&plan));
+            let (differences, unused) =
+                self.review((api, stage), found, &deployment, &variables, &plan)?;
             let wish = Wish { deployment, variables, plan, by, warnings: warnings.clone() };
+            // These concern the call, so the rollout's status does not repeat them.
+            warnings.extend(unused);
             if is_dry_run {
                 turn::begin(found, &seen.rollouts(), wish, 0)?;
-                return Ok(Started { index: None, warnings });
+                return Ok(Started { index: None, warnings, differences });
             }
             let index = self.change(api, stage, |found, rollouts, now| {
                 turn::begin(found, rollouts, wish.clone(), now)
             });
-            Ok(Started { index: Some(index.await?), warnings })
+            Ok(Started { index: Some(index.await?), warnings, differences })
         })
+    }
+
+    /// Compares a deployment with the base, and warns about the options that affect nothing.
+    fn review(
+        &self,
+        place: (&ApiId, &StageName),
+        stage: &Stage,
+        deployment: &DeploymentId,
+        given: &Strings,
+        plan: &Plan,
+    ) -> Result<(Vec<Difference>, Vec<Warning>), turnpike_catalog::Error> {
+        let parts = |id| {
+            Ok::<_, turnpike_catalog::Error>(
+                parts_of_deployment(self.catalog(), place.0, id)?.unwrap_or_default(),
+            )
+        };
+        let mut base = stage.deployment().map(parts).transpose()?.unwrap_or_default();
+        let mut canary = parts(deployment)?;
+        let (variables, log_format) = stage.variables_and_log_format();
+        let mut warnings = unused::variables(&canary, variables, given);
+        warnings.extend(unused::watched(&canary, &plan.failure_fields, log_format));
+        warnings.extend(unused::foreign_backend(
+            self.catalog(),
+            place,
+            &base,
+            (deployment, &canary),
+        )?);
+        // Reading a stage's variables needs another permission, so their old values are not shown.
+        let old = given.keys().filter(|name| variables.contains_key(*name));
+        let old: Value = old.map(|name| (name.clone(), "(the stage's value)")).collect();
+        base.insert(VARIABLES.to_owned(), old);
+        canary.insert(VARIABLES.to_owned(), json!(given));
+        Ok((differences(&base, &canary), warnings))
     }
 }
 
-/// Whether new deployments of a stage with these tags are rolled out step by step. Nodes of
+/// Whether new deployments of a stage are rolled out step by step. Nodes of
 /// earlier releases would forget what is rolled out, so they have to be replaced first.
-pub fn rolls_out(catalog: &Catalog, tags: &Strings) -> bool {
-    tags.contains_key(ROLLOUT_TAG) && catalog.check_feature(Feature::ROLLOUTS).is_ok()
+pub fn rolls_out(catalog: &Catalog, stage: &impl Tagged) -> bool {
+    stage.tag(ROLLOUT_TAG).is_some() && catalog.check_feature(Feature::ROLLOUTS).is_ok()
 }

@@ -148,36 +148,42 @@ pub(crate) fn adapt(stage: &Stage, rollouts: &StageRollouts, now: u64) -> Option
     }
     let mut rollout = open.clone();
     let is_promoted = stage.deployment() == Some(&open.canary.deployment);
-    let over = match stage.canary() {
+    let replaced = stage.deployment().filter(|now| Some(*now) != open.base.as_ref());
+    let is_running = stage.canary().is_some_and(|canary| {
+        canary.deployment == open.canary.deployment && !stage.waits_for_rollout()
+    });
+    let ended = |reason: String| Some((State::Ended, Action::Ended, reason));
+    let over = match (stage.canary(), replaced) {
         _ if is_promoted => Some((
             State::Promoted,
             Action::Promoted,
-            "the stage was switched to the canary's deployment",
+            "the stage was switched to the canary's deployment".to_owned(),
         )),
-        None => Some((State::Ended, Action::Ended, "the canary was removed")),
-        Some(canary)
-            if canary.deployment != open.canary.deployment || stage.waits_for_rollout() =>
-        {
-            Some((State::Ended, Action::Ended, "another deployment was made the canary"))
+        (_, Some(later)) => ended(format!("the later deployment {later} was made the base")),
+        (None, None) => ended("the canary was removed".to_owned()),
+        (Some(_), None) if !is_running => {
+            ended("another deployment was made the canary".to_owned())
         }
-        Some(_) => None,
+        (Some(_), None) => None,
     };
     let mut change = None;
     if let Some((state, action, reason)) = over {
         finish(&mut rollout, state);
         note(&mut rollout, action, format!("{reason} by another call"), None, now);
         rollout.is_to_be_told = is_promoted && rollout.plan.webhook.is_some();
-        // A canary that stays is an ordinary one from now on.
-        if let Some(canary) = stage.canary()
+        if is_running && !is_promoted {
+            // A node of an earlier release has replaced the base, and left the canary.
+            change = Some(Change::RollBack);
+        } else if let Some(canary) = stage.canary()
             && canary.trial.as_ref().is_some_and(|trial| trial.measurement != 0)
         {
+            // A canary that stays is an ordinary one from now on.
             change = Some(Change::Try(Canary { trial: None, ..canary.clone() }));
         }
     } else if let Some(canary) = stage.canary() {
         // What clients of AWS see of it is their affair.
         let is_shown_as_deployed = canary.is_shown_as_deployed();
         let trial = open.canary.trial.clone().map(|trial| Trial { is_shown_as_deployed, ..trial });
-        rollout.base = stage.deployment().cloned();
         rollout.canary = Canary { trial, ..canary.clone() };
         share(&mut rollout, canary.percent_traffic, now);
         let mut reason = "the stage was changed by another call".to_owned();

@@ -27,7 +27,15 @@ pub(super) async fn start(context: &Context) -> Result<Answer, Error> {
     if let Some(index) = started.index {
         shared.control.settle(index).await;
     }
-    Ok(Answer::json(200, json!({ "warnings": started.warnings })))
+    let mut response = json!({ "warnings": started.warnings });
+    if shared
+        .control
+        .authorize_own(caller, "GetDeployments", &format!("/deployments/{api}"))
+        .is_ok()
+    {
+        response["differences"] = json!(started.differences);
+    }
+    Ok(Answer::json(200, response))
 }
 
 /// Pauses, resumes, changes or ends a rollout.
@@ -67,6 +75,12 @@ pub(super) async fn roll_back(context: &Context) -> Result<Answer, Error> {
         response["warning"] = json!(format!(
             "deployment {deployment} was itself rolled back earlier, and is now served again"
         ));
+    }
+    if shared.rollouts.deploys_automatically(&api, &stage).map_err(refused)? {
+        response["notice"] = json!(
+            "the stage deploys automatically, so the API's next change deploys its current \
+             definition again; correct the definition first, or turn off autoDeploy"
+        );
     }
     Ok(Answer::json(200, response))
 }

@@ -134,6 +134,8 @@ pub(super) const ROUTES: &[Route] = &[
 
     Signed(Get, "/_turnpike/activity", Status("GetActivity"),
         Live(|it| Box::pin(async { Ok(activity::answer(&it.shared.metrics).await) }))),
+    Signed(Get, "/_turnpike/warnings", Read("GetWarnings"),
+        Buffered(|it| Box::pin(it.shared.mistakes.list(&it.shared.control.catalog)))),
     Signed(Get, "/_turnpike/web-acls", Service("wafv2:GetWebACL"),
         Buffered(|it| Box::pin(async { wafv2::status(&it.shared.control).await }))),
     Signed(Get, "/_turnpike/web-acls/{name}/counted", Delegated,

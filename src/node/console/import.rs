@@ -75,10 +75,12 @@ impl Session<'_> {
         if let Some(url) = options.backend.filter(|_| self.authorize_connections().is_ok()) {
             plan.notes.extend(backend::check(&url, destinations, "this node").await);
         }
+        let keeps = [plan.kept(), plan.inherited()].concat();
         let mut result = plan.to_json(&Imported { api: Value::Null, published: None });
         result["name"] = plan.planned["name"].take();
         result["importInfo"] = plan.planned["importInfo"].take();
         result["notes"] = json!(plan.notes);
+        result["keeps"] = json!(keeps);
         Ok(result)
     }
 

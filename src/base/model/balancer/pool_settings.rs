@@ -1,9 +1,9 @@
 //! A pool's settings for retries and ejection. AWS has no such attributes, and Terraform cannot send
 //! unknown ones, so they are tags of the target group.
 
-use std::ops::RangeInclusive;
-
 use crate::rest::Strings;
+use crate::spelling::likely;
+use crate::tags::Tag;
 
 /// The start of the keys of these tags.
 pub const POOL_TAG_PREFIX: &str = "turnpike:pool:";
@@ -29,18 +29,22 @@ impl PoolSettings {
         let mut settings = Self::default();
         for (key, value) in tags {
             let Some(name) = key.strip_prefix(POOL_TAG_PREFIX) else { continue };
-            let row = settings.rows().into_iter().find(|(known, ..)| *known == name);
-            let Some((_, range, setting)) = row else {
-                let names = settings.rows().map(|(name, ..)| name).join(", ");
-                return Err(format!("Unknown pool setting '{key}': expected one of {names}."));
-            };
-            *setting = value.parse().ok().filter(|number| range.contains(number));
-            if setting.is_none() {
-                let (min, max) = range.into_inner();
+            let names = settings.rows().map(|(name, _)| name);
+            let row = settings.rows().into_iter().find(|(known, _)| *known == name);
+            let Some(((_, setting), tag)) = row.zip(Tag::named(key)) else {
+                let hint = likely(name, names).map(|it| format!(" Did you mean {it}?"));
+                let (names, hint) = (names.join(", "), hint.unwrap_or_default());
                 return Err(format!(
-                    "Invalid value '{value}' for {key}: expected an integer from {min} to {max}."
+                    "Unknown pool setting '{key}': expected one of {names}.{hint}"
+                ));
+            };
+            if !tag.accepts(value) {
+                return Err(format!(
+                    "Invalid value '{value}' for {key}: expected {}.",
+                    tag.expected
                 ));
             }
+            *setting = value.parse().ok();
         }
         if settings.retries == Some(0) && settings.hedge_seconds.is_some_and(|it| it > 0) {
             return Err(
@@ -54,17 +58,17 @@ impl PoolSettings {
 
     /// The tags for the settings that have a value.
     pub fn tags(mut self) -> Strings {
-        let given = self.rows().into_iter().filter_map(|(name, _, value)| Some((name, (*value)?)));
+        let given = self.rows().into_iter().filter_map(|(name, value)| Some((name, (*value)?)));
         given.map(|(name, value)| (format!("{POOL_TAG_PREFIX}{name}"), value.to_string())).collect()
     }
 
-    fn rows(&mut self) -> [(&'static str, RangeInclusive<u32>, &mut Option<u32>); 5] {
+    fn rows(&mut self) -> [(&'static str, &mut Option<u32>); 5] {
         [
-            ("retries", 0..=3, &mut self.retries),
-            ("hedge-seconds", 0..=900, &mut self.hedge_seconds),
-            ("eject-failures", 3..=20, &mut self.eject_failures),
-            ("eject-seconds", 1..=3600, &mut self.eject_seconds),
-            ("max-ejected-percent", 0..=100, &mut self.max_ejected_percent),
+            ("retries", &mut self.retries),
+            ("hedge-seconds", &mut self.hedge_seconds),
+            ("eject-failures", &mut self.eject_failures),
+            ("eject-seconds", &mut self.eject_seconds),
+            ("max-ejected-percent", &mut self.max_ejected_percent),
         ]
     }
 }

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Cors, Integration};
+use crate::active_tags::{ActiveTags, tagged};
 use crate::id::{ApiId, URL_ID_LENGTH};
 use crate::rest::behavior::BehaviorVersion;
 use crate::rest::{IpAddressType, Strings, TransferMode, spelled};
@@ -38,6 +39,9 @@ pub struct Api {
     pub ip_address_type: IpAddressType,
     /// Tags.
     pub tags: Strings,
+    /// The newer names among the tags that act.
+    #[serde(default, skip_serializing_if = "ActiveTags::is_empty")]
+    pub active_tags: ActiveTags,
     /// The region that it was created in; absent if it follows the cluster's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub region: Option<String>,
@@ -48,6 +52,8 @@ pub struct Api {
     #[serde(flatten, with = "crate::rest::behavior::stored")]
     pub behavior: Option<BehaviorVersion>,
 }
+
+tagged!(Api);
 
 impl Api {
     /// Its behavior version; `origin` is the version of an API that states none.

@@ -18,3 +18,39 @@ pub struct Cors {
     /// Whether requests may have cookies.
     pub allow_credentials: Option<bool>,
 }
+
+impl Cors {
+    /// Seconds for which a browser may reuse the result of a preflight request.
+    const MAX_AGE: i64 = 600;
+
+    /// The configuration that lets pages of these origins make any request without cookies.
+    pub fn for_origins<'a>(origins: impl IntoIterator<Item = &'a str>) -> Self {
+        let list = |words: &[&str]| Some(words.iter().map(|word| (*word).to_owned()).collect());
+        Self {
+            allow_origins: Some(origins.into_iter().map(str::to_owned).collect()),
+            allow_methods: list(&["*"]),
+            // In the Fetch standard, the wildcard does not cover this header.
+            allow_headers: list(&["*", "authorization"]),
+            expose_headers: list(&["*"]),
+            max_age: Some(Self::MAX_AGE),
+            allow_credentials: None,
+        }
+    }
+
+    /// Whether a string is an origin or a wildcard. A wildcard stands for a whole host.
+    pub fn is_origin(origin: &str) -> bool {
+        let is_plain = |text: &str| {
+            !text.is_empty()
+                && text.bytes().all(|byte| byte.is_ascii_graphic() && !b"*,".contains(&byte))
+        };
+        matches!(origin, "*" | "http://*" | "https://*")
+            || origin
+                .split_once("://")
+                .is_some_and(|(scheme, host)| is_plain(scheme) && is_plain(host))
+    }
+
+    /// Like [`Cors::is_origin`], but rejects a path, which no browser sends.
+    pub fn is_page_origin(origin: &str) -> bool {
+        Self::is_origin(origin) && origin.matches('/').count() <= 2
+    }
+}

@@ -100,6 +100,7 @@ fn settings(api: &Api) -> rest::RestApi {
         endpoint_access_mode: None,
         disable_execute_api_endpoint: api.disable_execute_api_endpoint,
         tags: api.tags.clone(),
+        active_tags: api.active_tags.clone(),
         region: api.region.clone(),
         behavior: api.behavior,
         root: ResourceId::new("/"),

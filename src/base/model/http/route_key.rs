@@ -31,4 +31,12 @@ impl<'a> RouteKey<'a> {
             Self::Path(verb, path) => (verb, path),
         }
     }
+
+    /// The key of a route or a method. This reverses [`RouteKey::as_method`].
+    pub fn of_method(verb: Verb, path: &str) -> String {
+        match RouteKey::Default.as_method() == (verb, path) {
+            true => DEFAULT.to_owned(),
+            false => format!("{verb} {path}"),
+        }
+    }
 }

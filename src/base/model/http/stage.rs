@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::{CACHE_TAG, ResponseCache};
+use crate::active_tags::{ActiveTags, Tagged, tagged};
 use crate::id::{DeploymentId, StageName};
 use crate::rest::{AccessLog, Canary, History, Served, Strings, spelled};
 
@@ -40,6 +41,9 @@ pub struct Stage {
     pub client_certificate_id: Option<String>,
     /// Tags.
     pub tags: Strings,
+    /// The newer names among the tags that act.
+    #[serde(default, skip_serializing_if = "ActiveTags::is_empty")]
+    pub active_tags: ActiveTags,
     /// What it has served.
     #[serde(default, skip_serializing_if = "History::is_empty")]
     pub history: History,
@@ -47,6 +51,8 @@ pub struct Stage {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_managed: bool,
 }
+
+tagged!(Stage);
 
 /// Settings of one route, or of all routes; absent members were never set.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -75,7 +81,7 @@ impl Stage {
 
     /// The cache that its tag asks for, if it is an HTTP API's.
     pub fn cache(&self) -> Option<ResponseCache> {
-        ResponseCache::parse(self.tags.get(CACHE_TAG)?).ok()
+        ResponseCache::parse(self.tag(CACHE_TAG)?).ok()
     }
 
     /// The effective settings of a route: its own, completed with the defaults.

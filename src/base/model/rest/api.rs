@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::behavior::BehaviorVersion;
 use super::{Strings, spelled};
+use crate::active_tags::{ActiveTags, tagged};
 use crate::id::{ApiId, ResourceId};
 
 /// A REST API.
@@ -39,6 +40,9 @@ pub struct RestApi {
     pub disable_execute_api_endpoint: bool,
     /// Tags.
     pub tags: Strings,
+    /// The newer names among the tags that act.
+    #[serde(default, skip_serializing_if = "ActiveTags::is_empty")]
+    pub active_tags: ActiveTags,
     /// The region that it was created in; absent if it follows the cluster's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub region: Option<String>,
@@ -48,6 +52,8 @@ pub struct RestApi {
     /// The resource `/`.
     pub root: ResourceId,
 }
+
+tagged!(RestApi);
 
 impl RestApi {
     /// Its behavior version; `origin` is the version of an API that states none.

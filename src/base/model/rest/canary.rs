@@ -110,10 +110,22 @@ impl Served {
     ///
     /// Where a new deployment `is_rolled_out`, the stage goes on with the old one, and the new one
     /// becomes a canary that waits for its rollout. It alone gets the new values of variables.
-    pub fn changed(&self, wanted: Self, is_rolled_out: bool) -> Self {
+    ///
+    /// The change is later than a running rollout, whose end must not revert it. A new deployment
+    /// therefore ends the rollout, and a new value of a variable applies to both sides.
+    pub fn changed(&self, mut wanted: Self, is_rolled_out: bool) -> Self {
         let shown = self.shown();
         if wanted == shown {
             return self.clone();
+        }
+        if self.replaces_base_of_rollout(&wanted) {
+            wanted.canary = None;
+        }
+        if wanted.deployment == shown.deployment
+            && wanted.canary == shown.canary
+            && self.canary.as_ref().is_some_and(|canary| canary.trial.is_some())
+        {
+            return self.with_variables(&shown.variables, &wanted.variables);
         }
         let is_same = wanted.deployment == shown.deployment;
         let hidden = self.hidden().filter(|_| is_same);
@@ -130,17 +142,46 @@ impl Served {
             let canary = Canary { stage_variable_overrides: overrides, ..canary };
             return Self { deployment: self.deployment.clone(), canary: Some(canary), variables };
         }
-        let canary = match (hidden, &self.deployment, &wanted.deployment) {
-            (Some(hidden), ..) => Some(hidden.clone()),
-            (None, Some(before), Some(now)) if is_rolled_out && before != now => {
-                Some(Canary::waiting(now.clone()))
+        let canary = match (&self.deployment, &wanted.deployment) {
+            (Some(before), Some(now)) if is_rolled_out && before != now => {
+                Canary::waiting(now.clone())
             }
-            _ => None,
+            _ => return wanted,
         };
-        let Some(canary) = canary else { return wanted };
         let (variables, overrides) = self.divided(wanted.variables);
         let canary = Canary { stage_variable_overrides: overrides, ..canary };
         Self { deployment: self.deployment.clone(), canary: Some(canary), variables }
+    }
+
+    /// Whether `wanted` keeps a rollout's canary beside a third deployment.
+    fn replaces_base_of_rollout(&self, wanted: &Self) -> bool {
+        let Some((running, kept)) = self.canary.as_ref().zip(wanted.canary.as_ref()) else {
+            return false;
+        };
+        running.trial.is_some()
+            && kept.deployment == running.deployment
+            && wanted.deployment != self.deployment
+            && wanted.deployment.as_ref() != Some(&running.deployment)
+    }
+
+    /// Gives both sides the variables that differ between `before` and `after`.
+    fn with_variables(&self, before: &Strings, after: &Strings) -> Self {
+        let mut changed = self.clone();
+        let mut overrides =
+            changed.canary.as_mut().and_then(|canary| canary.stage_variable_overrides.as_mut());
+        for name in before.keys().chain(after.keys()) {
+            if before.get(name) == after.get(name) {
+                continue;
+            }
+            if let Some(overrides) = &mut overrides {
+                overrides.remove(name);
+            }
+            match after.get(name) {
+                Some(value) => changed.variables.insert(name.clone(), value.clone()),
+                None => changed.variables.remove(name),
+            };
+        }
+        changed
     }
 
     /// The canary that clients of AWS see as the stage's deployment.
@@ -181,7 +222,8 @@ impl Canary {
 mod tests {
     use super::*;
 
-    /// `base`, `base+canary` as AWS has them, or `base~canary` for one that is shown as deployed.
+    /// `base`, `base+canary` as AWS has them, `base~canary` for one that is shown as deployed, or
+    /// `base*canary` for the canary of `turnpike canary start`.
     fn served(text: &str) -> Served {
         let id = |id: &str| Some(DeploymentId::new(id)).filter(|id| !id.as_str().is_empty());
         let variables = Strings::new();
@@ -189,8 +231,9 @@ mod tests {
             let canary = Some(Canary::waiting(DeploymentId::new(canary)));
             return Served { deployment: id(base), canary, variables };
         }
-        let (base, canary) = text.split_once('+').unwrap_or((text, ""));
-        let canary = id(canary).map(|id| Canary { trial: None, ..Canary::waiting(id) });
+        let (base, canary) = text.split_once(['+', '*']).unwrap_or((text, ""));
+        let trial = text.contains('*').then(Trial::default);
+        let canary = id(canary).map(|id| Canary { trial, ..Canary::waiting(id) });
         Served { deployment: id(base), canary, variables }
     }
 
@@ -221,6 +264,10 @@ mod tests {
             ("1~2", "2+2", "1+2", "1+2"),
             ("1~2", "2+3", "2+3", "2+3"),
             ("1+2", "3", "1~3", "3"),
+            // A later deployment ends a rollout, but not a manual canary.
+            ("1*2", "3*2", "1~3", "3"),
+            ("1*2", "2*2", "2*2", "2*2"),
+            ("1+2", "3+2", "3+2", "3+2"),
         ] {
             for (is_rolled_out, expected) in [(true, tagged), (false, untagged)] {
                 assert_eq!(
@@ -245,10 +292,10 @@ mod tests {
         let overrides = changed.canary.as_ref().and_then(|it| it.stage_variable_overrides.clone());
         assert_eq!(overrides, Some(strings(&[("changed", "b"), ("new", "b")])));
         assert_eq!(changed.shown(), wanted);
-        // The same later, while the deployment is rolled out.
+        // A later change applies to both sides, so a rollback does not revert it.
         let wanted = with("2", &[("changed", "c")]);
         let changed = changed.changed(wanted.clone(), true);
-        assert_eq!(changed.variables, strings(&[("changed", "a")]));
+        assert_eq!(changed.variables, strings(&[("changed", "c")]));
         assert_eq!(changed.shown(), wanted);
         // Without a rollout everybody has them at once.
         assert_eq!(before.changed(wanted.clone(), false), wanted);

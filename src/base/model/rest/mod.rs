@@ -54,6 +54,7 @@ pub use routing_rule::{HeaderMatch, RoutingCondition, RoutingRule};
 pub use stage::{AccessLog, Flushes, MethodSetting, Stage, UnauthorizedCacheControl};
 pub use sticky::{STICKY_TAG, Sticky};
 pub use usage::Usage;
+pub(crate) use usage_identifier::MAX_HOLDERS;
 pub use usage_identifier::{
     HolderValue, TOKEN_HOLDERS_TAG, USAGE_IDENTIFIER_TAG, UsageIdentifier, holder_limit,
 };

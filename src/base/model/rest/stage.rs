@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::{Canary, History, Served, Strings, spelled};
+use crate::active_tags::{ActiveTags, tagged};
 use crate::id::{DeploymentId, StageName};
 
 /// A stage.
@@ -40,10 +41,15 @@ pub struct Stage {
     pub tracing_enabled: bool,
     /// Tags.
     pub tags: Strings,
+    /// The newer names among the tags that act.
+    #[serde(default, skip_serializing_if = "ActiveTags::is_empty")]
+    pub active_tags: ActiveTags,
     /// What it has served.
     #[serde(default, skip_serializing_if = "History::is_empty")]
     pub history: History,
 }
+
+tagged!(Stage);
 
 impl Stage {
     /// What it serves.

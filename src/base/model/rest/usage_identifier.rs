@@ -23,7 +23,7 @@ const MAX_NAME: usize = 128;
 /// Maximum length of a claim's value, in bytes.
 const MAX_VALUE: usize = 256;
 /// Maximum value of [`TOKEN_HOLDERS_TAG`]. Every node stores every key.
-const MAX_HOLDERS: u64 = 100_000;
+pub(crate) const MAX_HOLDERS: u32 = 100_000;
 
 /// The claims whose values identify a token's holder.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,7 +49,7 @@ impl UsageIdentifier {
         })
     }
 
-    fn of_names<'a>(names: impl Iterator<Item = &'a str>) -> Option<Self> {
+    pub(crate) fn of_names<'a>(names: impl Iterator<Item = &'a str>) -> Option<Self> {
         let mut claims: Vec<String> = names.map(str::to_owned).collect();
         claims.sort();
         let is_name = |name: &String| {
@@ -140,7 +140,7 @@ impl HolderValue {
 /// The error is a message for the operator.
 pub fn holder_limit(tags: &Strings) -> Result<Option<u64>, String> {
     let Some(value) = tags.get(TOKEN_HOLDERS_TAG) else { return Ok(None) };
-    let limit = value.parse().ok().filter(|limit| (1..=MAX_HOLDERS).contains(limit));
+    let limit = value.parse().ok().filter(|limit| (1..=u64::from(MAX_HOLDERS)).contains(limit));
     limit.map(Some).ok_or_else(|| {
         format!(
             "Invalid value '{value}' of tag '{TOKEN_HOLDERS_TAG}': expected the maximum number of \

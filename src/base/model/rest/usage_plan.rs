@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::{Strings, spelled};
+use crate::active_tags::{ActiveTags, Tagged, tagged};
 use crate::id::{ApiId, ApiKeyId, StageName, UsagePlanId};
 
 /// The tag of a usage plan that adds `RateLimit` headers to responses: `on` or `off`.
@@ -37,7 +38,12 @@ pub struct UsagePlan {
     /// Tags.
     #[serde(default, skip_serializing_if = "Strings::is_empty")]
     pub tags: Strings,
+    /// The newer names among the tags that act.
+    #[serde(default, skip_serializing_if = "ActiveTags::is_empty")]
+    pub active_tags: ActiveTags,
 }
+
+tagged!(UsagePlan);
 
 /// A stage that a plan includes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -106,7 +112,7 @@ impl ApiStage {
 impl UsagePlan {
     /// Whether responses report a key's limits to its caller.
     pub fn reports_limits(&self) -> bool {
-        self.tags.get(RATE_LIMIT_HEADERS_TAG).is_some_and(|value| value == "on")
+        self.tag(RATE_LIMIT_HEADERS_TAG) == Some("on")
     }
 
     /// A stage that both plans include, if there is one.

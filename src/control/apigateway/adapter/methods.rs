@@ -11,12 +11,14 @@ use super::{
     resolved,
 };
 use crate::openapi::extensions::{
-    INTEGRATION, PREFIX, REQUEST_VALIDATOR, REQUEST_VALIDATORS, TAG_VALUE,
+    AUTH, INTEGRATION, PREFIX, REQUEST_VALIDATOR, REQUEST_VALIDATORS, TAG_VALUE,
 };
+use crate::openapi::import::is_declared_open;
 use turnpike_mapping::http_parameters::is_name;
 use turnpike_model::http::{FEATURES_TAG, RestFeature};
 use turnpike_model::json::{items, members, text};
 use turnpike_model::rest::PathPart;
+use turnpike_model::tags::Tag;
 
 /// The name of the request validator that `validate` adds.
 const VALIDATOR: &str = "body-and-parameters";
@@ -34,14 +36,18 @@ struct Adapter<'a> {
     is_for_aws: bool,
 }
 
-/// Adapts every operation.
+/// Adapts every operation. Returns whether one of them is proxied to the backend.
 pub(super) fn adapt(
     root: &mut Value,
     options: &Options,
     slashes: &Slashes,
     log: &mut Log,
-) -> Result<(), String> {
-    let backend = options.backend.as_deref().map(|url| with_base_path(url, root, log));
+) -> Result<bool, String> {
+    let mut operations = members(&root["paths"]).flat_map(|(_, item)| operations_of(item));
+    let needs_backend = operations.any(|(_, operation)| operation.get(INTEGRATION).is_none());
+    drop(operations);
+    let backend = options.backend.as_deref().filter(|_| needs_backend);
+    let backend = backend.map(|url| with_base_path(url, root, log));
     let original = root.clone();
     let is_for_aws = original.to_string().contains(&format!("\"{PREFIX}"));
     let mut adapter =
@@ -77,7 +83,7 @@ pub(super) fn adapt(
         }
     }
     add_definitions(root, options);
-    Ok(())
+    Ok(backend.is_some())
 }
 
 /// The backend's URL without a trailing slash. A URL without a path gets the document's base path.
@@ -246,7 +252,10 @@ impl Adapter<'_> {
         if requirements != original {
             keep_original(operation, "security", original.into());
         }
-        operation["security"] = requirements.into();
+        // An empty list would declare the operation open.
+        if !requirements.is_empty() {
+            operation["security"] = requirements.into();
+        }
         Ok(())
     }
 
@@ -271,6 +280,10 @@ impl Adapter<'_> {
     }
 
     fn require_key(&mut self, operation: &mut Value) -> Result<(), String> {
+        // With the key among its requirements, the operation must still refuse an inherited authorizer.
+        if is_declared_open(operation) && operation.get(AUTH).is_none() {
+            operation[AUTH] = json!({"type": "NONE"});
+        }
         // The import combines all requirements of an operation.
         let mut requirements = self.requirements(operation)?;
         requirements.push(json!({KEY_SCHEME: []}));
@@ -322,10 +335,13 @@ fn add_definitions(root: &mut Value, options: &Options) {
         return;
     }
     let mut tags = items(&root["tags"]).to_vec();
-    let declared = tags.iter().rfind(|tag| tag["name"] == FEATURES_TAG);
+    let is_meant = |name: &str| Tag::named(name).is_some_and(|tag| tag.key() == FEATURES_TAG);
+    let declared = tags.iter().rfind(|tag| is_meant(text(&tag["name"])));
+    let name = options.features_tag.or(declared.map(|tag| text(&tag["name"])));
+    let name = name.unwrap_or(FEATURES_TAG).to_owned();
     let declared = declared.and_then(|tag| tag[TAG_VALUE].as_str()).unwrap_or(current).to_owned();
     features.extend(declared.split_whitespace());
     let value = features.into_iter().collect::<Vec<_>>().join(" ");
-    tags.push(json!({"name": FEATURES_TAG, TAG_VALUE: value}));
+    tags.push(json!({"name": name, TAG_VALUE: value}));
     root["tags"] = tags.into();
 }

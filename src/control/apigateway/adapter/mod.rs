@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 
 use crate::openapi::dialect::{Dialect, MAX_HOPS, local_pointer, verb_of};
 use crate::openapi::extensions::{ANY_METHOD, INTEGRATION, ORIGINAL};
-use crate::openapi::import::{MAX_PATHS, parse_verbatim};
+use crate::openapi::import::{MAX_PATHS, is_declared_open, parse_verbatim};
 pub use security::Guard;
 use turnpike_control::wire::MAX_BODY;
 use turnpike_mapping::uri::Uri;
@@ -39,6 +39,8 @@ pub struct Options {
     pub require_api_key: bool,
     /// For an HTTP API, the current value of its tag `rest-features`; `None` for a REST API.
     pub http_features: Option<String>,
+    /// The name under which an HTTP API has that tag, if it is not the former name.
+    pub features_tag: Option<&'static str>,
     /// A lower limit for the copies that replace references, in bytes.
     pub max_copied: Option<usize>,
 }
@@ -63,6 +65,12 @@ pub struct Operation {
     pub has_integration: bool,
     /// Whether a request needs a parameter.
     pub needs_parameters: bool,
+    /// Whether a request has a body.
+    pub has_body: bool,
+    /// Whether its integration is an HTTP proxy.
+    pub is_http_proxy: bool,
+    /// Whether the document says that it needs no authorization.
+    pub is_declared_open: bool,
     /// The checks that the gateway makes.
     pub guards: BTreeSet<Guard>,
 }
@@ -73,6 +81,7 @@ pub struct Document {
     root: Value,
     log: Log,
     is_changed: bool,
+    uses_backend: bool,
 }
 
 /// The repairs so far, and the size of the copies that they made.
@@ -90,7 +99,7 @@ impl Document {
         if root.get("openapi").or_else(|| root.get("swagger")).is_none() {
             return Err("expected an object with the member `openapi` or `swagger`".to_owned());
         }
-        Ok(Self { root, log: Log::default(), is_changed: false })
+        Ok(Self { root, log: Log::default(), is_changed: false, uses_backend: false })
     }
 
     /// `info.title`, unless it is missing or empty.
@@ -106,14 +115,16 @@ impl Document {
         }
     }
 
-    /// Adds an operation, unless the document has it.
-    pub fn add_route(&mut self, verb: Verb, path: &str) {
+    /// Adds an operation. Returns `false` if the document already has it.
+    pub fn add_route(&mut self, verb: Verb, path: &str) -> bool {
         let member = if verb == Verb::Any {
             ANY_METHOD.to_owned()
         } else {
             verb.as_str().to_ascii_lowercase()
         };
+        let is_new = self.root["paths"][path][&member].is_null();
         object(&mut self.root, &["paths", path, &member, "responses"]);
+        is_new
     }
 
     /// Repairs the document and adds what the options request.
@@ -134,7 +145,7 @@ impl Document {
         let (validate, is_http) = (options.validate, options.http_features.is_some());
         schemas::repair(root, schemas::Goal { is_newer, validate, is_http }, log);
         let slashes = paths::repair(root, options, log)?;
-        methods::adapt(root, options, &slashes, log)?;
+        self.uses_backend = methods::adapt(root, options, &slashes, log)?;
         drop_large_originals(root, log);
         self.is_changed = options.backend.is_some() || options.validate || options.require_api_key;
         Ok(())
@@ -143,6 +154,11 @@ impl Document {
     /// The changes that were made, except for the additions that the options requested.
     pub fn repairs(&self) -> &[Repair] {
         &self.log.repairs
+    }
+
+    /// Whether an operation is proxied to the backend of the options.
+    pub fn uses_backend(&self) -> bool {
+        self.uses_backend
     }
 
     /// Returns the changes, and frees the document.
@@ -156,12 +172,16 @@ impl Document {
         is_changed.then(|| self.root.to_string().into_bytes())
     }
 
-    /// All operations, in the document's order. Their paths start with the document's base path,
-    /// without its first `skipped` segments.
-    pub fn operations(&self, skipped: usize) -> Vec<Operation> {
+    /// The document's base path without its first `skipped` segments.
+    pub fn prefix(&self, skipped: usize) -> String {
         let base = base_path(&self.root);
         let segments = base.split('/').filter(|segment| !segment.is_empty()).skip(skipped);
-        let prefix: String = segments.flat_map(|segment| ["/", segment]).collect();
+        segments.flat_map(|segment| ["/", segment]).collect()
+    }
+
+    /// All operations, in the document's order. Their paths start with [`Document::prefix`].
+    pub fn operations(&self, skipped: usize) -> Vec<Operation> {
+        let prefix = self.prefix(skipped);
         let paths = members(&self.root["paths"]).filter(|(path, _)| !path.starts_with("x-"));
         let prefix = &prefix;
         let all = paths.flat_map(|(path, item)| {
@@ -169,6 +189,13 @@ impl Document {
                 method: method(verb),
                 path: format!("{prefix}{path}"),
                 has_integration: operation.get(INTEGRATION).is_some(),
+                has_body: operation.get("requestBody").is_some()
+                    || items(&operation["parameters"])
+                        .iter()
+                        .any(|it| resolved(&self.root, it)["in"] == "body"),
+                is_http_proxy: text(&resolved(&self.root, &operation[INTEGRATION])["type"])
+                    .eq_ignore_ascii_case("http_proxy"),
+                is_declared_open: is_declared_open(operation),
                 guards: security::guards(&self.root, operation),
                 needs_parameters: items(&operation["parameters"])
                     .iter()

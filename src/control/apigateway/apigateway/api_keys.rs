@@ -6,6 +6,7 @@ use super::lists::KeyFilter;
 use super::tagging::{Shown, show};
 use super::{Target, kinds};
 use crate::counts::check_quota;
+use crate::own_tags;
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::{
     Answer, Error, Members, Op, Operation, any_of, as_boolean, operations, patched,
@@ -13,6 +14,7 @@ use turnpike_control::wire::{
 use turnpike_model::id::{ApiId, ApiKeyId, StageName};
 use turnpike_model::migration::REPORTED_HEADER;
 use turnpike_model::rest::{ApiKey, HolderValue, SealedValue};
+use turnpike_model::tags::TagHolder;
 use turnpike_sales::Sales;
 
 /// AWS's message for a key that there isn't.
@@ -54,6 +56,7 @@ impl Target<'_> {
             plans: Vec::new(),
             value: SealedValue::default(),
         };
+        own_tags::admit_new(self.control, TagHolder::ApiKey, &key.tags).await?;
         let value = match body.non_empty("value")? {
             Some(value) => checked_value(value, MIN_VALUE)?,
             None => ApiKey::random_value(),

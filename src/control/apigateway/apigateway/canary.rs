@@ -16,7 +16,7 @@ pub(super) fn shown(stage: &Stage) -> Stage {
 /// The stage after a client has changed what it saw to `wanted`: where the stage's tag says so, a
 /// new deployment is rolled out, and the old one is served meanwhile.
 pub(super) fn changed(control: &Control, stage: &Stage, wanted: &Stage) -> Stage {
-    let is_rolled_out = turnpike_rollouts::rolls_out(&control.catalog, &wanted.tags);
+    let is_rolled_out = turnpike_rollouts::rolls_out(&control.catalog, wanted);
     with(wanted, stage.served().changed(wanted.served(), is_rolled_out))
 }
 

@@ -8,12 +8,13 @@ use serde_json::{Map, Value};
 use super::api::Tree;
 use super::{Target, bounded, canary, stages};
 use super::{patch_description, stage_variables};
-use crate::deployment_warning;
 use crate::gateway_call::values;
+use crate::{deployment_warning, mistakes, own_tags, rollout_end};
 use turnpike_catalog::{Documents, Edit, keys};
 use turnpike_control::wire::{Answer, Error, Members, Page, operations};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
 use turnpike_model::rest::{Deployment, RestApi, Snapshot, SnapshotResource, Stage, Strings};
+use turnpike_model::tags::TagHolder;
 
 const MISSING: &str = "Invalid Deployment identifier specified";
 const MAX_DESCRIPTION: usize = 1024;
@@ -24,13 +25,7 @@ impl Target<'_> {
     /// node serves the deployment when the call is answered.
     pub(super) async fn create_deployment(&self, api: &ApiId) -> Result<Answer, Error> {
         let (body, now) = (self.body, self.control.clock.seconds());
-        let description = body.non_empty("description")?;
-        let key = |id: &DeploymentId| keys::deployment(api, id);
-        let deployment = Deployment {
-            id: self.new_id(DeploymentId::random(), DeploymentId::new, key)?,
-            description: bounded(description, "description", MAX_DESCRIPTION)?,
-            created: self.creation_time()?,
-        };
+        let deployment = self.new_deployment(api)?;
         let name = body.text("stageName")?;
         let canary = body.object("canarySettings")?;
         if canary.is_some() {
@@ -38,6 +33,8 @@ impl Target<'_> {
         }
         let name = name.filter(|name| !name.is_empty()).map(StageName::new);
         let variables = body.strings("variables")?;
+        let (tags, mut sides) = (super::tagging::read(body)?, None);
+        let active_tags = own_tags::admit_new(self.control, TagHolder::RestStage, &tags).await?;
         let (snapshot, edit) = self.read(|documents| {
             let found = self.find_api(documents, api)?;
             let snapshot = take(documents, api, found.value)?;
@@ -52,7 +49,7 @@ impl Target<'_> {
                     let mut stage =
                         stages::new(self, name.clone(), deployment.id.clone(), "stageDescription")?;
                     stage.history.add(None, Some(&deployment.id), now, &self.call.caller());
-                    edit.create(&key, &stage)
+                    edit.create(&key, &Stage { active_tags, ..stage })
                 }
                 (Some(stage), Some(settings)) => {
                     let settings = canary::read(settings, deployment.id.clone())?;
@@ -64,6 +61,7 @@ impl Target<'_> {
                 }
                 (Some(stage), None) => {
                     let changed = self.redeployed(&stage.value, &deployment, variables.as_ref())?;
+                    sides = Some((stage.value.served(), changed.served()));
                     edit = edit.and(canary::release(documents, api, &stage.value, Some(&changed))?);
                     edit.update(&key, &stage, &changed)
                 }
@@ -75,12 +73,24 @@ impl Target<'_> {
             .create(&keys::deployment(api, &deployment.id), &deployment)
             .create(&keys::snapshot(api, &deployment.id), &snapshot);
         let index = self.commit(edit).await?;
-        if name.is_some() {
+        sides.iter().for_each(|(before, after)| rollout_end::announce(self.control, before, after));
+        if let Some(name) = &name {
             self.control.settle(index).await;
+            mistakes::warn_of_stage(self.control, api, name);
         }
         let warning =
             deployment_warning::of(self.control, move |review| (review.methods)(&snapshot)).await;
         Ok(deployment_warning::attach(warning, api, Answer::json(201, members(&deployment))))
+    }
+
+    fn new_deployment(&self, api: &ApiId) -> Result<Deployment, Error> {
+        let description = self.body.non_empty("description")?;
+        let key = |id: &DeploymentId| keys::deployment(api, id);
+        Ok(Deployment {
+            id: self.new_id(DeploymentId::random(), DeploymentId::new, key)?,
+            description: bounded(description, "description", MAX_DESCRIPTION)?,
+            created: self.creation_time()?,
+        })
     }
 
     /// A stage that serves a new deployment, with the variables and the description of the call.

@@ -2,6 +2,7 @@
 //! service for them.
 
 use super::bounded;
+use crate::mistakes;
 use turnpike_catalog::{Edit, keys};
 use turnpike_control::Control;
 use turnpike_control::wire::{Error, Input};
@@ -77,8 +78,9 @@ pub(super) fn check(domain: &DomainName) -> Result<(), Error> {
 }
 
 /// The imported certificates that a domain name uses go on existing until the commit. Other ARNs are
-/// only names.
+/// only names. The call gets a warning if a certificate does not cover the name.
 pub(super) fn rely(control: &Control, domain: &DomainName, edit: Edit) -> Edit {
+    mistakes::warn_of_domain_name(control, domain);
     let used = domain.certificate_arns().filter_map(arn::certificate_id).map(keys::certificate);
     let used: Vec<_> = used.collect();
     control.catalog.read(|documents| {

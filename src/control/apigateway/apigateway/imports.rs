@@ -12,13 +12,17 @@ use super::rest_apis;
 use super::tagging::Shown;
 use super::{Target, integrations};
 use crate::choices::option;
+use crate::openapi::annotations::Previous;
 use crate::openapi::import::{self, BasePath, Description, Options, Report};
+use crate::retention::{CommandParameters, Preview};
+use crate::{mistakes, readers};
 use turnpike_catalog::keys;
 use turnpike_control::Context;
 use turnpike_control::wire::{Answer, Error, Members};
 use turnpike_model::id::{ApiId, ResourceId};
 use turnpike_model::rest::behavior::BehaviorVersion;
 use turnpike_model::rest::{ApiKeySource, Endpoint, EndpointType, IpAddressType, RestApi};
+use turnpike_model::tags::TagHolder;
 use turnpike_model::work;
 use turnpike_observe::clock::rfc3339;
 
@@ -49,10 +53,23 @@ pub(super) fn describe(Context { control, call, .. }: &Context) -> Value {
     })
 }
 
+/// Adds a preview to the response of a dry run, if the command has asked for one.
+pub(crate) fn with_preview(
+    context: &Context,
+    api: &ApiId,
+    members: Members,
+    preview: Option<Preview>,
+) -> Members {
+    let Some(preview) = preview else { return members };
+    let pools = mistakes::misspelled_pools(&context.control.catalog, preview.new_uris());
+    let members = members.unless_empty("misspelledPools", pools);
+    preview.extend(members, readers::may_read(&context.control, &context.caller, api))
+}
+
 impl Target<'_> {
     /// Makes the API out of the document alone: without the models that `CreateRestApi` adds. One
     /// commit, and none if the document has a problem.
-    pub(super) async fn import_rest_api(&self) -> Result<Answer, Error> {
+    pub(super) async fn import_rest_api(&self, context: &Context) -> Result<Answer, Error> {
         let kind = self.endpoint_type()?.unwrap_or(EndpointType::Edge);
         let ip_address_type = match kind {
             EndpointType::Private => IpAddressType::Dualstack,
@@ -73,18 +90,26 @@ impl Target<'_> {
             endpoint_access_mode: None,
             disable_execute_api_endpoint: false,
             tags: Default::default(),
+            active_tags: Default::default(),
             region: self.control.home_of(self.call),
             behavior: Some(BehaviorVersion::NEWEST),
             root: ResourceId::random_root(),
         };
+        let command = self.command_parameters(TagHolder::RestApi).await?;
         let (description, mut report) = self.read_document(&api.id, BTreeSet::new()).await?;
-        let plan = merge::plan(Before::nothing(api), description, Mode::Overwrite, &mut report)?;
-        self.finish(201, plan, &report, Shown::UnlessEmpty).await
+        let before = Before::nothing(api);
+        let plan =
+            merge::plan(before, description, Mode::Overwrite, command.as_ref(), &mut report)?;
+        self.finish(context, 201, plan, &report, Shown::UnlessEmpty).await
     }
 
     /// Writes only what differs from the API as it is, in one commit. As at AWS, an unreadable
     /// document is reported before an unknown API.
-    pub(super) async fn put_rest_api(&self, api: &ApiId) -> Result<Answer, Error> {
+    pub(super) async fn put_rest_api(
+        &self,
+        context: &Context,
+        api: &ApiId,
+    ) -> Result<Answer, Error> {
         let mode = match self.call.parameter("mode").as_deref() {
             None | Some("" | "merge") => Mode::Merge,
             Some("overwrite") => Mode::Overwrite,
@@ -103,12 +128,14 @@ impl Target<'_> {
         })?;
         let models = models.into_iter().map(|model| model.value.name).collect();
         let (description, mut report) = self.read_document(api, models).await?;
+        let command = self.command_parameters(TagHolder::RestApi).await?;
+        let annotations = Previous::read(&self.control.catalog, keys::annotations(api))?;
         let before = self.read(|documents| {
             let found = self.find_api(documents, api)?;
-            Before::read(documents, found)
+            Before::read(documents, found, annotations)
         })?;
-        let plan = merge::plan(before, description, mode, &mut report)?;
-        self.finish(200, plan, &report, Shown::Always).await
+        let plan = merge::plan(before, description, mode, command.as_ref(), &mut report)?;
+        self.finish(context, 200, plan, &report, Shown::Always).await
     }
 
     /// The name of an API whose document has no title
@@ -157,6 +184,7 @@ impl Target<'_> {
 
     async fn finish(
         &self,
+        context: &Context,
         status: u16,
         plan: Plan,
         report: &Report,
@@ -168,10 +196,11 @@ impl Target<'_> {
                 plan.changes.iter().map(|change| change.members().into()).collect();
             let members =
                 Members::new().set("name", plan.api.name.as_str()).set("changes", changes);
+            let members = with_preview(context, &plan.api.id, members, plan.preview);
             return Ok(Answer::json(200, members.unless_empty("warnings", warnings)));
         }
-        if !plan.changes.is_empty() {
-            self.commit(plan.edit).await?;
+        if let Some(edit) = plan.edit {
+            self.commit(edit).await?;
         }
         Ok(Answer::json(
             status,
@@ -182,6 +211,14 @@ impl Target<'_> {
     /// Whether the import is only to tell what it would change.
     pub(crate) fn is_dry_run(&self) -> bool {
         self.is_set(DRY_RUN)
+    }
+
+    /// The parameters of `turnpike import`, if it has made the call.
+    pub(crate) async fn command_parameters(
+        &self,
+        holder: TagHolder,
+    ) -> Result<Option<CommandParameters>, Error> {
+        CommandParameters::read(self.control, self.call, holder, self.is_dry_run()).await
     }
 
     /// Whether a parameter is `true`.
@@ -195,6 +232,7 @@ impl Target<'_> {
         Ok(Options {
             base_path: self.base_path()?,
             annotate: true,
+            is_from_command: CommandParameters::are_in(self.call),
             is_lenient: !self.control.aws_rejections,
             ..Options::new(api.clone(), &region, &self.control.settings.account)
         })

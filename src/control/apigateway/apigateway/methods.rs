@@ -85,16 +85,14 @@ impl Target<'_> {
 
     /// Removes responses and integration with it, which are in the same document.
     pub(super) async fn delete_method(&self, place: &Place) -> Result<Answer, Error> {
-        let (found, annotations) = self.read(|documents| {
-            Ok((place.find(documents)?, Previous::pick(documents, keys::annotations(&place.api))))
-        })?;
+        let found = self.read(|documents| place.find(documents))?;
+        let annotations = Previous::read(&self.control.catalog, keys::annotations(&place.api))?;
         let verb = found.value.verb;
         // A new method in the same place must not get this one's annotations.
-        let edit = annotations.change(|before| {
-            let mut after = before.clone();
-            after.operations.retain(|it| it.owner != place.resource.as_str() || it.verb != verb);
-            after
-        })?;
+        let mut after = annotations.value().clone();
+        after.operations.retain(|it| it.owner != place.resource.as_str() || it.verb != verb);
+        let declared = after.declared.clone();
+        let edit = annotations.replace(after, declared).edit;
         let key = keys::method(&place.api, &place.resource, verb);
         self.commit(edit.unwrap_or_default().delete(&key, &found)).await?;
         Ok(Answer::empty(204))

@@ -28,7 +28,7 @@ mod domain_name_patches;
 pub(crate) mod domain_names;
 pub(crate) mod exports;
 mod gateway_responses;
-mod imports;
+pub(crate) mod imports;
 mod integration_responses;
 pub(crate) mod integrations;
 pub(crate) mod kinds;

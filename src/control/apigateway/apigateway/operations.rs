@@ -72,10 +72,10 @@ operations! {
     RejectDomainNameAccessAssociation: Write POST "/rejectdomainnameaccessassociations", path
         => reject_domain_name_access_association().await;
     ImportRestApi: Write POST "/restapis?mode=import", path, body: DOCUMENT
-        => import_rest_api().await;
+        => import_rest_api(context).await;
     CreateRestApi: Write POST "/restapis", path => create_rest_api().await;
     GetRestApis: Read GET "/restapis", path => get_rest_apis();
-    PutRestApi: Write PUT "/restapis/{}", path, body: DOCUMENT => put_rest_api(api).await;
+    PutRestApi: Write PUT "/restapis/{}", path, body: DOCUMENT => put_rest_api(context, api).await;
     GetRestApi: Read GET "/restapis/{}", path => get_rest_api(api);
     UpdateRestApi: Write PATCH "/restapis/{}", path => update_rest_api(api).await;
     DeleteRestApi: Write DELETE "/restapis/{}", path => delete_rest_api(api).await;

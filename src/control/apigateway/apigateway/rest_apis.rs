@@ -6,6 +6,7 @@ use super::patches::invalid_path;
 use super::tagging::Shown;
 use super::{Target, bounded, clones, mappings, plan_stages};
 use crate::choices::option;
+use crate::own_tags;
 use turnpike_catalog::{Edit, keys};
 use turnpike_control::wire::{
     Answer, Error, Input, Members, Op, Operation, Page, as_boolean, operations, patched,
@@ -15,8 +16,9 @@ use turnpike_model::id::{ApiId, lowercase_alphanumeric};
 use turnpike_model::rest::behavior::BehaviorVersion;
 use turnpike_model::rest::{
     ApiKeySource, Endpoint, EndpointAccessMode, EndpointType, IpAddressType, Model, Resource,
-    RestApi, Strings,
+    RestApi,
 };
+use turnpike_model::tags::TagHolder;
 
 const MAX_NAME: usize = 1024;
 const MAX_DESCRIPTION: usize = 1024;
@@ -70,11 +72,12 @@ impl Target<'_> {
                 .boolean("disableExecuteApiEndpoint")?
                 .unwrap_or_default(),
             tags: super::tagging::read(body)?,
+            active_tags: Default::default(),
             region: self.control.home_of(self.call),
             behavior: Some(BehaviorVersion::NEWEST),
             root: self.new_root_id()?,
         };
-        super::tagging::check_upgraded(&self.control.catalog, &api.tags, &Strings::new()).await?;
+        api.active_tags = own_tags::admit_new(self.control, TagHolder::RestApi, &api.tags).await?;
         let root = Resource { id: api.root.clone(), parent: None, path_part: String::new() };
         let edit = self.contents(&mut api)?;
         let edit = edit

@@ -8,10 +8,12 @@ use super::{Target, bounded, canary, mappings, method_settings, plan_stages};
 use crate::choices::option;
 use crate::counts::check_room;
 use crate::gateway_call::require;
+use crate::{mistakes, own_tags, rollout_end};
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::{Answer, Error, Members, Op, Operation, as_boolean, operations};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
 use turnpike_model::rest::{AccessLog, Stage};
+use turnpike_model::tags::TagHolder;
 use turnpike_model::text::is_alphanumeric_or;
 
 const MISSING: &str = "Invalid stage identifier specified";
@@ -37,8 +39,8 @@ impl Target<'_> {
         let name = self.body.required("stageName", "Stage name must be specified")?;
         let deployment = DeploymentId::new(self.body.required("deploymentId", NO_DEPLOYMENT)?);
         let mut stage = new(self, StageName::new(name), deployment.clone(), "description")?;
-        super::tagging::check_releases(&self.control.catalog, &stage.tags).await?;
-        super::tagging::check_socket_tags(&self.control.catalog, false, &stage.tags, None).await?;
+        stage.active_tags =
+            own_tags::admit_new(self.control, TagHolder::RestStage, &stage.tags).await?;
         if let Some(settings) = self.body.object("canarySettings")? {
             let named = settings.non_empty("deploymentId")?;
             stage.canary =
@@ -57,6 +59,7 @@ impl Target<'_> {
         let edit =
             edit.and(rely_on_certificate(self.control, stage.client_certificate_id.as_deref())?);
         self.publish(edit.create(&key, &stage)).await?;
+        mistakes::warn_of_stage(self.control, api, &stage.name);
         Ok(Answer::json(201, self.shown_stage(api, &stage)?))
     }
 
@@ -115,6 +118,8 @@ impl Target<'_> {
             changed.history.add(Some(before), Some(now), changed.updated, &self.call.caller());
             let edit = edit.update(&keys::stage(api, name), &found, &changed);
             self.publish(edit).await?;
+            rollout_end::announce(self.control, &found.value.served(), &changed.served());
+            mistakes::warn_of_stage(self.control, api, name);
         }
         Ok(Answer::json(200, self.shown_stage(api, &changed)?))
     }
@@ -190,7 +195,8 @@ pub(super) fn new(
         client_certificate_id: text("clientCertificateId")?,
         documentation_version: text("documentationVersion")?,
         tracing_enabled: body.boolean("tracingEnabled")?.unwrap_or_default(),
-        tags: super::tagging::read_of_stage(body)?,
+        tags: super::tagging::read(body)?,
+        active_tags: Default::default(),
         history: Default::default(),
     })
 }
@@ -372,6 +378,7 @@ mod tests {
             documentation_version: None,
             tracing_enabled: false,
             tags: Strings::new(),
+            active_tags: Default::default(),
             history: Default::default(),
         }
     }

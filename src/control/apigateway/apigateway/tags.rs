@@ -1,24 +1,60 @@
 //! Tags: TagResource, GetTags, UntagResource, of everything that can be tagged.
 
-use super::tagging::{
-    check, check_of_http_api, check_of_http_stage, check_of_stage, check_of_usage_plan,
-};
+use super::tagging::check;
 use super::{
     Target, access_associations, api_keys, client_certificates, domain_name_lookup, kinds,
     usage_plans, vpc_links,
 };
+use crate::own_tags;
 use turnpike_catalog::{Document, Documents, Edit, Key, keys};
 use turnpike_control::system_tags;
 use turnpike_control::wire::{Answer, Error, Members, Page};
 use turnpike_model::arn::{self, Taggable};
-use turnpike_model::http::Protocol;
+use turnpike_model::rest::Strings;
 use turnpike_model::rest::behavior::BehaviorVersion;
-use turnpike_model::rest::{RestApi, Strings};
+use turnpike_model::tags::{ActiveTags, TagHolder};
 
 /// The tags of something that was found, and the edit that gives it others.
 struct Tagged {
     tags: Strings,
-    retag: Box<dyn FnOnce(Strings) -> Edit + Send>,
+    active: ActiveTags,
+    retag: Box<dyn FnOnce(Strings, ActiveTags) -> Edit + Send>,
+}
+
+/// The members of a document that a change of its tags affects.
+struct TagMembers<'a> {
+    tags: &'a mut Strings,
+    active: Option<&'a mut ActiveTags>,
+    /// An API keeps its behavior version when the version's tag is removed.
+    behavior: Option<&'a mut Option<BehaviorVersion>>,
+}
+
+impl<'a> TagMembers<'a> {
+    fn plain(tags: &'a mut Strings) -> Self {
+        Self { tags, active: None, behavior: None }
+    }
+
+    fn active(tags: &'a mut Strings, active: &'a mut ActiveTags) -> Self {
+        Self { tags, active: Some(active), behavior: None }
+    }
+
+    fn with_behavior(self, behavior: &'a mut Option<BehaviorVersion>) -> Self {
+        Self { behavior: Some(behavior), ..self }
+    }
+}
+
+/// Finds a document that has only tags.
+macro_rules! plain {
+    ($documents:expr, $key:expr) => {
+        found($documents, $key, |it| TagMembers::plain(&mut it.tags))?
+    };
+}
+
+/// Finds a document that has tags and active names.
+macro_rules! active {
+    ($documents:expr, $key:expr) => {
+        found($documents, $key, |it| TagMembers::active(&mut it.tags, &mut it.active_tags))?
+    };
 }
 
 impl Target<'_> {
@@ -26,7 +62,7 @@ impl Target<'_> {
     pub(crate) async fn tag_resource(&self, resource_arn: &str) -> Result<Answer, Error> {
         let added = self.body.strings("tags")?.unwrap_or_default();
         check(&added)?;
-        self.retag(resource_arn, |tags| tags.extend(added)).await
+        self.retag(resource_arn, &added, &[]).await
     }
 
     /// Keys that the thing doesn't have are no error; a call without keys is.
@@ -35,7 +71,7 @@ impl Target<'_> {
         if removed.is_empty() {
             return Err(Error::bad_request("Tag keys must be specified"));
         }
-        self.retag(resource_arn, |tags| tags.retain(|key, _| !removed.contains(key))).await
+        self.retag(resource_arn, &Strings::new(), &removed).await
     }
 
     /// All tags, unless a page of them is asked for.
@@ -60,49 +96,22 @@ impl Target<'_> {
     async fn retag(
         &self,
         resource_arn: &str,
-        change: impl FnOnce(&mut Strings),
+        added: &Strings,
+        removed: &[String],
     ) -> Result<Answer, Error> {
         let thing = self.taggable(resource_arn)?;
         let found = self.read(|documents| self.find_tagged(documents, &thing))?;
         let mut tags = found.tags.clone();
-        check(&system_tags::change(&mut tags, change).map_err(Error::bad_request)?)?;
-        let is_stage = matches!(thing, Taggable::Stage(..) | Taggable::ApiStage(..));
-        if is_stage {
-            check_of_stage(&tags)?;
-            super::tagging::check_releases(&self.control.catalog, &tags).await?;
-        }
-        let mut is_websocket = false;
-        if let Taggable::Api(api) | Taggable::ApiStage(api, _) = &thing {
-            match (self.read(|documents| kinds::protocol(documents, api))?, is_stage) {
-                (Some(Protocol::Http), true) => check_of_http_stage(&tags)?,
-                (Some(Protocol::Http), false) => check_of_http_api(&tags)?,
-                (Some(Protocol::WebSocket), true) => {
-                    is_websocket = true;
-                    super::tagging::check_of_websocket_stage(&tags)?
-                }
-                _ => {}
-            }
-        }
-        if is_stage {
-            let stored = Some(&found.tags);
-            super::tagging::check_socket_tags(&self.control.catalog, is_websocket, &tags, stored)
-                .await?;
-        }
-        let is_api = matches!(thing, Taggable::RestApi(_) | Taggable::Api(_));
-        if is_api {
-            super::tagging::check_upgraded(&self.control.catalog, &tags, &found.tags).await?;
-        }
-        let is_portal = matches!(thing, Taggable::Portal(_));
-        if is_portal {
-            super::tagging::check_of_portal(&tags, &found.tags)?;
-        }
-        let is_plan = matches!(thing, Taggable::UsagePlan(_));
-        if is_plan {
-            check_of_usage_plan(&tags, &found.tags)?;
-        }
-        if tags != found.tags {
-            let index = self.commit((found.retag)(tags)).await?;
-            if is_api || is_stage || is_plan || is_portal {
+        let own = system_tags::change(&mut tags, |tags| {
+            tags.retain(|key, _| !removed.contains(key));
+            tags.extend(added.clone());
+        });
+        check(&own.map_err(Error::bad_request)?)?;
+        let (holder, before) = (self.holder(&thing)?, (&found.tags, &found.active));
+        let active = own_tags::admit(self.control, holder, &before, &tags, added).await?;
+        if (&tags, &active) != before {
+            let index = self.commit((found.retag)(tags, active)).await?;
+            if ![TagHolder::ApiKey, TagHolder::Product, TagHolder::Other].contains(&holder) {
                 self.control.settle(index).await;
             }
             if let Taggable::UsagePlan(plan) = &thing {
@@ -110,6 +119,28 @@ impl Target<'_> {
             }
         }
         Ok(Answer::empty(204))
+    }
+
+    fn holder(&self, thing: &Taggable) -> Result<TagHolder, Error> {
+        let of_protocol = |api, holder: fn(_) -> TagHolder| {
+            Ok(self
+                .read(|documents| kinds::protocol(documents, api))?
+                .map_or(TagHolder::Other, holder))
+        };
+        Ok(match thing {
+            Taggable::Api(api) => return of_protocol(api, TagHolder::api),
+            Taggable::ApiStage(api, _) => return of_protocol(api, TagHolder::stage),
+            Taggable::RestApi(_) => TagHolder::RestApi,
+            Taggable::Stage(..) => TagHolder::RestStage,
+            Taggable::UsagePlan(_) => TagHolder::UsagePlan,
+            Taggable::ApiKey(_) => TagHolder::ApiKey,
+            Taggable::Portal(_) => TagHolder::Portal,
+            Taggable::PortalProduct(_) => TagHolder::Product,
+            Taggable::AccessAssociation(_)
+            | Taggable::ClientCertificate(_)
+            | Taggable::DomainName(_)
+            | Taggable::VpcLink(_) => TagHolder::Other,
+        })
     }
 
     /// The resource of this cluster that an ARN names.
@@ -124,104 +155,76 @@ impl Target<'_> {
     }
 
     /// Where each kind of thing keeps its tags: a line for each.
-    fn find_tagged(&self, documents: &Documents<'_>, thing: &Taggable) -> Result<Tagged, Error> {
-        let absent = |message: &'static str| move || Error::not_found(message);
-        let no_stage = absent("Invalid stage identifier specified");
-        match thing {
+    fn find_tagged(&self, all: &Documents<'_>, thing: &Taggable) -> Result<Tagged, Error> {
+        let no_stage = "Invalid stage identifier specified";
+        let (tagged, absent) = match thing {
             Taggable::RestApi(api) => {
-                found_api(documents, keys::rest_api(api), of_rest_api, || self.unknown_api(api))
-            }
-            Taggable::Stage(api, stage) => {
-                found(documents, keys::stage(api, stage), |stage| &mut stage.tags, no_stage)
+                let tagged = found(all, keys::rest_api(api), |it| {
+                    TagMembers::active(&mut it.tags, &mut it.active_tags)
+                        .with_behavior(&mut it.behavior)
+                });
+                return tagged?.ok_or_else(|| self.unknown_api(api));
             }
             Taggable::Api(api) => {
-                let unknown =
-                    || Error::not_found(format!("Invalid API identifier specified {api}"));
-                found_api(documents, keys::api(api), |it| (&mut it.tags, &mut it.behavior), unknown)
+                let tagged = found(all, keys::api(api), |it| {
+                    TagMembers::active(&mut it.tags, &mut it.active_tags)
+                        .with_behavior(&mut it.behavior)
+                });
+                let absent = format!("Invalid API identifier specified {api}");
+                return tagged?.ok_or_else(|| Error::not_found(absent));
             }
+            Taggable::Stage(api, stage) => (active!(all, keys::stage(api, stage)), no_stage),
             // The stage of a function URL has no API.
-            Taggable::ApiStage(api, _) if !documents.exists(&keys::api(api)) => Err(no_stage()),
-            Taggable::ApiStage(api, stage) => {
-                found(documents, keys::api_stage(api, stage), |stage| &mut stage.tags, no_stage)
-            }
-            Taggable::ApiKey(key) => {
-                let unknown = absent(api_keys::MISSING);
-                found(documents, keys::api_key(key), |key| &mut key.tags, unknown)
-            }
-            Taggable::UsagePlan(plan) => {
-                let unknown = absent(usage_plans::MISSING);
-                found(documents, keys::usage_plan(plan), |plan| &mut plan.tags, unknown)
-            }
+            Taggable::ApiStage(api, _) if !all.exists(&keys::api(api)) => (None, no_stage),
+            Taggable::ApiStage(api, stage) => (active!(all, keys::api_stage(api, stage)), no_stage),
+            Taggable::ApiKey(key) => (plain!(all, keys::api_key(key)), api_keys::MISSING),
+            Taggable::UsagePlan(id) => (active!(all, keys::usage_plan(id)), usage_plans::MISSING),
             Taggable::ClientCertificate(id) => {
-                let unknown = absent(client_certificates::MISSING);
-                found(documents, keys::client_certificate(id), |it| &mut it.tags, unknown)
+                (plain!(all, keys::client_certificate(id)), client_certificates::MISSING)
             }
             Taggable::Portal(id) => {
-                let unknown = absent("Invalid Portal identifier specified");
-                found(documents, keys::portal(id), |portal| &mut portal.tags, unknown)
+                (plain!(all, keys::portal(id)), "Invalid Portal identifier specified")
             }
-            Taggable::PortalProduct(id) => {
-                let unknown = absent("Invalid PortalProduct identifier specified");
-                found(documents, keys::portal_product(id), |product| &mut product.tags, unknown)
+            Taggable::PortalProduct(id) => (
+                active!(all, keys::portal_product(id)),
+                "Invalid PortalProduct identifier specified",
+            ),
+            Taggable::VpcLink(link) if all.exists(&keys::vpc_link(link)) => {
+                (plain!(all, keys::vpc_link(link)), vpc_links::MISSING)
             }
-            Taggable::VpcLink(link) => {
-                let unknown = absent(vpc_links::MISSING);
-                match documents.exists(&keys::vpc_link(link)) {
-                    true => found(documents, keys::vpc_link(link), |link| &mut link.tags, unknown),
-                    false => {
-                        found(documents, keys::vpc_link_v2(link), |link| &mut link.tags, unknown)
-                    }
-                }
-            }
+            Taggable::VpcLink(link) => (plain!(all, keys::vpc_link_v2(link)), vpc_links::MISSING),
             Taggable::DomainName(label) => {
-                let unknown = absent(domain_name_lookup::MISSING);
-                found(documents, keys::domain_name(label), |domain| &mut domain.tags, unknown)
+                (plain!(all, keys::domain_name(label)), domain_name_lookup::MISSING)
             }
             Taggable::AccessAssociation(arn) => {
-                let unknown = absent(access_associations::MISSING);
-                found(documents, keys::access_association(arn), |it| &mut it.tags, unknown)
+                (plain!(all, keys::access_association(arn)), access_associations::MISSING)
             }
-        }
+        };
+        tagged.ok_or_else(|| Error::not_found(absent))
     }
 }
 
 fn found<T: Document + Clone + Send + 'static>(
     documents: &Documents<'_>,
     key: Key<T>,
-    tags: impl Fn(&mut T) -> &mut Strings + Send + 'static,
-    unknown: impl FnOnce() -> Error,
-) -> Result<Tagged, Error> {
-    let stored = documents.get(&key)?.ok_or_else(unknown)?;
+    members: fn(&mut T) -> TagMembers<'_>,
+) -> Result<Option<Tagged>, Error> {
+    let Some(stored) = documents.get(&key)? else { return Ok(None) };
     let mut changed = stored.value.clone();
-    let found = tags(&mut changed).clone();
-    let retag = move |new| {
-        *tags(&mut changed) = new;
-        Edit::new().update(&key, &stored, &changed)
-    };
-    Ok(Tagged { tags: found, retag: Box::new(retag) })
-}
-
-fn of_rest_api(api: &mut RestApi) -> (&mut Strings, &mut Option<BehaviorVersion>) {
-    (&mut api.tags, &mut api.behavior)
-}
-
-/// Like [`found`], for an API. It keeps its behavior version when the version's tag is removed.
-fn found_api<T: Document + Clone + Send + 'static>(
-    documents: &Documents<'_>,
-    key: Key<T>,
-    fields: fn(&mut T) -> (&mut Strings, &mut Option<BehaviorVersion>),
-    unknown: impl FnOnce() -> Error,
-) -> Result<Tagged, Error> {
-    let stored = documents.get(&key)?.ok_or_else(unknown)?;
-    let mut changed = stored.value.clone();
-    let found = fields(&mut changed).0.clone();
-    let retag = move |new: Strings| {
-        let (tags, behavior) = fields(&mut changed);
-        *behavior = BehaviorVersion::stated(BehaviorVersion::stated(*behavior, tags), &new);
+    let TagMembers { tags, active, .. } = members(&mut changed);
+    let (tags, active) = (tags.clone(), active.cloned().unwrap_or_default());
+    let retag = move |new: Strings, new_active| {
+        let TagMembers { tags, active, behavior } = members(&mut changed);
+        if let Some(behavior) = behavior {
+            *behavior = BehaviorVersion::stated(BehaviorVersion::stated(*behavior, tags), &new);
+        }
+        if let Some(active) = active {
+            *active = new_active;
+        }
         *tags = new;
         Edit::new().update(&key, &stored, &changed)
     };
-    Ok(Tagged { tags: found, retag: Box::new(retag) })
+    Ok(Some(Tagged { tags, active, retag: Box::new(retag) }))
 }
 
 fn read(text: &str) -> Result<Taggable, Error> {

@@ -262,6 +262,7 @@ mod tests {
             throttle: None,
             quota: None,
             tags: Strings::new(),
+            active_tags: Default::default(),
         }
     }
 

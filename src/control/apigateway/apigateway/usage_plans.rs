@@ -2,15 +2,17 @@
 
 use serde_json::Value;
 
-use super::tagging::{Shown, check_of_usage_plan, show};
+use super::tagging::{Shown, show};
 use super::usage_plan_patches::{Draft, check, patch, throttle, throttles};
 use super::usage_plan_quotas::QuotaParts;
 use super::{Target, api_keys, plan_stages};
+use crate::own_tags;
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::Control;
 use turnpike_control::wire::{Answer, Error, Input, Members, Page, operations};
 use turnpike_model::id::{ApiId, ApiKeyId, StageName, UsagePlanId};
-use turnpike_model::rest::{ApiStage, Quota, Strings, Throttle, UsagePlan};
+use turnpike_model::rest::{ApiStage, Quota, Throttle, UsagePlan};
+use turnpike_model::tags::TagHolder;
 
 /// AWS's message for a plan that there isn't.
 pub(super) const MISSING: &str = "Invalid Usage Plan ID specified";
@@ -21,7 +23,7 @@ impl Target<'_> {
         let body = self.body;
         let now = self.control.clock.seconds();
         let quota = self.quota()?.complete(None, quota_time(self.control)?)?;
-        let plan = UsagePlan {
+        let mut plan = UsagePlan {
             id: self.new_id(UsagePlanId::random(), UsagePlanId::new, keys::usage_plan)?,
             name: body.required("name", "Usage Plan name must be specified")?,
             description: body.non_empty("description")?,
@@ -35,9 +37,11 @@ impl Target<'_> {
             throttle: body.object("throttle")?.as_ref().map(throttle).transpose()?,
             quota,
             tags: super::tagging::read(body)?,
+            active_tags: Default::default(),
         };
         check(&plan)?;
-        check_of_usage_plan(&plan.tags, &Strings::new())?;
+        plan.active_tags =
+            own_tags::admit_new(self.control, TagHolder::UsagePlan, &plan.tags).await?;
         let key = keys::usage_plan(&plan.id);
         // No key is in the plan yet, and so none is in a rival too.
         let (edit, _) =

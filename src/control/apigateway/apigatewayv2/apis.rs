@@ -4,6 +4,7 @@ use super::changes::{Changes, check_length, missing, not_one_of};
 use super::{Target, date, expressions, find_api, quick_create};
 use crate::apigateway::{kinds, mappings, plan_stages, tagging};
 use crate::definition::cors;
+use crate::own_tags;
 use turnpike_catalog::{Edit, Feature, keys};
 use turnpike_control::system_tags;
 use turnpike_control::wire::{Answer, Error, Members};
@@ -11,6 +12,7 @@ use turnpike_model::http::{Api, KEY_FROM_AUTHORIZER, KEY_FROM_HEADER, Protocol, 
 use turnpike_model::id::ApiId;
 use turnpike_model::rest::IpAddressType;
 use turnpike_model::rest::behavior::BehaviorVersion;
+use turnpike_model::tags::TagHolder;
 
 const MAX_NAME: usize = 128;
 const MAX_DESCRIPTION: usize = 1024;
@@ -35,7 +37,8 @@ impl Target<'_> {
         }
         let mut api = Api { id: self.new_api_id()?, ..new(protocol, name, self.creation_time()?) };
         api.tags = tagging::read(self.body)?;
-        tagging::check_upgraded(&self.control.catalog, &api.tags, &Default::default()).await?;
+        api.active_tags =
+            own_tags::admit_new(self.control, TagHolder::api(protocol), &api.tags).await?;
         api.region = self.control.home_of(self.call);
         self.apply_to_api(&mut api)?;
         let edit = Edit::new().create(&keys::api(&api.id), &api).and(self.quick_create(&api)?);
@@ -163,6 +166,7 @@ pub(crate) fn new(protocol: Protocol, name: String, created: i64) -> Api {
         disable_schema_validation: None,
         ip_address_type: IpAddressType::Ipv4,
         tags: Default::default(),
+        active_tags: Default::default(),
         region: None,
         cors: None,
         behavior: Some(BehaviorVersion::NEWEST),
@@ -185,7 +189,6 @@ pub(super) fn check(api: &Api) -> Result<(), Error> {
         return Ok(());
     }
     tagging::check(&system_tags::split(&api.tags).1)?;
-    tagging::check_of_http_api(&api.tags)?;
     if !HTTP_ROUTE_SELECTION_EXPRESSIONS.contains(&api.route_selection_expression.as_str()) {
         return Err(not_one_of("routeSelectionExpression", HTTP_ROUTE_SELECTION_EXPRESSIONS));
     }

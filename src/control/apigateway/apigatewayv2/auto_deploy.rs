@@ -10,13 +10,14 @@ use futures_util::future::LocalBoxFuture;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{Target, deployments, stages};
-use crate::deployment_warning;
+use crate::{deployment_warning, mistakes, rollout_end};
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::Error;
 use turnpike_control::{Control, WAS_SAVED, auto_deploy, retry_on_conflict};
 use turnpike_model::http::{Deployment, Stage};
-use turnpike_model::id::{ApiId, DeploymentId};
-use turnpike_model::rest::ROLLOUT_TAG;
+use turnpike_model::id::{ApiId, DeploymentId, StageName};
+use turnpike_model::rest::{PastDeployment, ROLLOUT_TAG};
+use turnpike_model::tags::Tagged;
 
 const DESCRIPTION: &str = "Automatic deployment triggered by changes to the Api configuration";
 /// Who has deployed, as the stage's history shows it.
@@ -31,6 +32,34 @@ const RETRY_TIME: Duration = Duration::from_secs(300);
 /// Interval between those attempts.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
+/// A change of an API that is to be deployed, possibly minutes later.
+struct DraftChange {
+    /// An index of the catalog that has the change.
+    index: u64,
+    /// The latest deployments that operators had chosen for the stages by then.
+    choices: Vec<(StageName, PastDeployment)>,
+}
+
+impl DraftChange {
+    fn now(documents: &Documents<'_>, api: &ApiId) -> Result<Self, Error> {
+        let stages = documents.list(&keys::api_stages(api))?;
+        let choices = stages.iter().filter_map(|stage| latest_choice(&stage.value)).collect();
+        Ok(Self { index: documents.index(), choices })
+    }
+
+    /// Whether an operator has since chosen a deployment for a stage, such as by a rollback.
+    fn precedes_choice_for(&self, stage: &Stage) -> bool {
+        latest_choice(stage).is_some_and(|choice| !self.choices.contains(&choice))
+    }
+}
+
+fn latest_choice(stage: &Stage) -> Option<(StageName, PastDeployment)> {
+    let is_by_operator = |past: &&PastDeployment| {
+        past.by.as_deref().is_some_and(|by| ![BY, turnpike_rollouts::BY_ROLLOUT].contains(&by))
+    };
+    Some((stage.name.clone(), stage.history.iter().rfind(is_by_operator)?.clone()))
+}
+
 impl Target<'_> {
     /// Has the stages that deploy by themselves serve what the API is now, and waits until they do.
     /// The change is saved already, so a failed deployment is a warning and the stage's status.
@@ -38,21 +67,27 @@ impl Target<'_> {
         if !deploys_by_itself(self.control, api)? || auto_deploy::postpone() {
             return Ok(());
         }
-        let changed_at = self.control.catalog.read(|documents| documents.index());
+        let change = self.control.catalog.read(|documents| DraftChange::now(documents, api))?;
+        let before = self.control.catalog.read(|documents| waiting(documents, api))?;
         // On its own, not as a part of the operation: the change that was made is not made again.
-        match deploy(self.control, api, changed_at).await {
-            Ok(index) => self.control.settle(index).await,
+        match deploy(self.control, api, &change).await {
+            Ok(index) => {
+                self.control.settle(index).await;
+                for stage in before.iter().map(|stage| &stage.value) {
+                    if let Ok(Some(now)) =
+                        self.control.catalog.get(&keys::api_stage(api, &stage.name))
+                    {
+                        rollout_end::announce(self.control, &stage.served(), &now.value.served());
+                    }
+                    mistakes::warn_of_stage(self.control, api, &stage.name);
+                }
+            }
             Err(error) => {
                 self.control.warn(format!(
                     "{WAS_SAVED}its automatic deployment failed. If further attempts fail too, the \
                      stage's LastDeploymentStatusMessage will have the cause."
                 ));
-                tokio::task::spawn_local(retry(
-                    self.control.clone(),
-                    api.clone(),
-                    changed_at,
-                    error,
-                ));
+                tokio::task::spawn_local(retry(self.control.clone(), api.clone(), change, error));
             }
         }
         Ok(())
@@ -92,7 +127,8 @@ impl Target<'_> {
 pub fn resume(control: &Control, api: ApiId) -> LocalBoxFuture<'_, Result<(), Error>> {
     Box::pin(async move {
         if deploys_by_itself(control, &api)? {
-            let index = deploy(control, &api, control.catalog.read(|it| it.index())).await?;
+            let change = control.catalog.read(|documents| DraftChange::now(documents, &api))?;
+            let index = deploy(control, &api, &change).await?;
             control.catalog.settled(index, control.settings.settle_within).await;
         }
         Ok(())
@@ -105,15 +141,15 @@ fn deploys_by_itself(control: &Control, api: &ApiId) -> Result<bool, Error> {
 
 /// Deploys the changes up to an index, unless other calls have done so. Returns an index that has the
 /// deployment.
-async fn deploy(control: &Control, api: &ApiId, changed_at: u64) -> Result<u64, Error> {
+async fn deploy(control: &Control, api: &ApiId, change: &DraftChange) -> Result<u64, Error> {
     let turn = timeout(TURN_TIMEOUT + control.catalog.allowance(), auto_deploy::take_turn(api));
     let _turn = turn
         .await
         .map_err(|_| Error::unavailable("Other deployments take too long.".to_owned()))?;
     retry_on_conflict(async || {
-        match control.catalog.read(|it| covered_at(it, api, changed_at))? {
+        match control.catalog.read(|it| covered_at(it, api, change.index))? {
             Some(index) => Ok(index),
-            None => deploy_once(control, api).await,
+            None => deploy_once(control, api, change).await,
         }
     })
     .await
@@ -140,12 +176,12 @@ fn covered_at(
 }
 
 /// Reports a failed deployment in the stages, and repeats it while the cluster is unavailable or busy.
-async fn retry(control: Control, api: ApiId, changed_at: u64, mut error: Error) {
+async fn retry(control: Control, api: ApiId, change: DraftChange, mut error: Error) {
     let deadline = Instant::now() + RETRY_TIME;
     while (matches!(error, Error::Overtaken) || error.parts().0 == 503) && Instant::now() < deadline
     {
         sleep(RETRY_INTERVAL).await;
-        match deploy(&control, &api, changed_at).await {
+        match deploy(&control, &api, &change).await {
             Ok(_) => return,
             Err(again) => error = again,
         }
@@ -160,7 +196,7 @@ async fn retry(control: Control, api: ApiId, changed_at: u64, mut error: Error) 
     let _ = retry_on_conflict(report).await;
 }
 
-async fn deploy_once(control: &Control, api: &ApiId) -> Result<u64, Error> {
+async fn deploy_once(control: &Control, api: &ApiId, change: &DraftChange) -> Result<u64, Error> {
     let deployment = Deployment {
         id: DeploymentId::random(),
         description: Some(DESCRIPTION.to_owned()),
@@ -172,7 +208,8 @@ async fn deploy_once(control: &Control, api: &ApiId) -> Result<u64, Error> {
     let edit = control.catalog.read(|documents| {
         // Somebody may have deleted the API meanwhile.
         let Some(found) = documents.get(&keys::api(api))? else { return Ok(Edit::new()) };
-        let stages = waiting(documents, api)?;
+        let mut stages = waiting(documents, api)?;
+        stages.retain(|stage| !change.precedes_choice_for(&stage.value));
         if documents.count(&keys::routes(api)) == 0 {
             let told = format!("Deployment attempt failed: {}", deployments::NO_ROUTES);
             return Ok(tell(api, &stages, Edit::new(), |stage| {
@@ -181,7 +218,7 @@ async fn deploy_once(control: &Control, api: &ApiId) -> Result<u64, Error> {
         }
         let edit = deployments::create(
             documents,
-            forget(documents, api)?,
+            forget(documents, api, &stages)?,
             &deployment,
             &deployments::take(documents, found.value)?,
         );
@@ -221,11 +258,13 @@ fn tell(api: &ApiId, stages: &[Stored<Stage>], edit: Edit, change: impl Fn(&mut 
 
 /// Forgets the oldest deployments that stages made by themselves and no stage serves, if there are
 /// too many.
-fn forget(documents: &Documents<'_>, api: &ApiId) -> Result<Edit, Error> {
+fn forget(documents: &Documents<'_>, api: &ApiId, moving: &[Stored<Stage>]) -> Result<Edit, Error> {
     // Those that deploy by themselves leave what they serve now, unless the new deployment is
     // rolled out step by step.
     let stages = documents.list(&keys::api_stages(api))?;
-    let is_kept = |stage: &Stage| !stage.auto_deploy || stage.tags.contains_key(ROLLOUT_TAG);
+    let is_kept = |stage: &Stage| {
+        moving.iter().all(|it| it.value.name != stage.name) || stage.tag(ROLLOUT_TAG).is_some()
+    };
     let stages: Vec<_> = stages.into_iter().filter(|stage| is_kept(&stage.value)).collect();
     let is_served = |id: &DeploymentId| stages.iter().any(|stage| stages::serves(&stage.value, id));
     let deployments = documents.list(&keys::api_deployments(api))?;

@@ -5,8 +5,8 @@
 
 use super::changes::Changes;
 use super::{Target, date, find_api, find_in, find_stage, stages};
-use crate::deployment_warning;
 use crate::gateway_call::values;
+use crate::{deployment_warning, mistakes, rollout_end};
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::Control;
 use turnpike_control::wire::{Answer, Error, Members};
@@ -33,6 +33,7 @@ impl Target<'_> {
         };
         Changes(self.body).text("description", &mut deployment.description, MAX_DESCRIPTION)?;
         let name = self.body.non_empty("stageName")?.map(StageName::new);
+        let mut sides = None;
         let (snapshot, edit) = self.read(|documents| {
             let found = find_api(documents, api)?;
             let edit = Edit::new().require(&keys::api(api));
@@ -45,12 +46,15 @@ impl Target<'_> {
             }
             let by = self.call.caller();
             let changed = pointed_at(self.control, &stage.value, &deployment, &by);
+            sides = Some((stage.value.served(), changed.served()));
             let edit = edit.and(stages::release(documents, api, &stage.value, Some(&changed))?);
             Ok((snapshot, edit.update(&keys::api_stage(api, name), &stage, &changed)))
         })?;
         let index = self.commit(edit).await?;
-        if name.is_some() {
+        if let Some((name, (before, after))) = name.zip(sides) {
             self.control.settle(index).await;
+            rollout_end::announce(self.control, &before, &after);
+            mistakes::warn_of_stage(self.control, api, &name);
         }
         let warning =
             deployment_warning::of(self.control, move |review| (review.routes)(&snapshot)).await;

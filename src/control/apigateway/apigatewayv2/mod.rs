@@ -54,6 +54,7 @@ use turnpike_model::http::TRANSFER_MODE_TAG;
 use turnpike_model::http::{Api, Stage};
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::rest::Flags;
+use turnpike_model::tags::{self, PREFLIGHTS_TAG};
 use turnpike_observe::clock::rfc3339 as date;
 
 pub use auto_deploy::resume as resume_auto_deploy;
@@ -106,7 +107,9 @@ impl Target<'_> {
         let origin = self.control.catalog.origins().of(&api);
         let settings = || {
             let found = self.read(|documents| find_api(documents, &api)).ok()?.value;
-            Some((found.behavior_or(origin), found.tags.get(TRANSFER_MODE_TAG).cloned()))
+            let deployed =
+                [TRANSFER_MODE_TAG, PREFLIGHTS_TAG].map(|key| tags::acting(&found).remove(key));
+            Some((found.behavior_or(origin), deployed))
         };
         let (before, response) = (settings(), retag.await?);
         if settings() != before {

@@ -10,11 +10,13 @@ use super::portal_parts::{
 use super::{Target, date, room_in};
 use crate::apigateway::tagging;
 use crate::counts::check_count;
+use crate::own_tags;
 use turnpike_catalog::{Documents, Edit, Feature, Stored, keys};
 use turnpike_control::wire::{Answer, Error, Input, Members};
 use turnpike_identity::policy::{DocumentKind, check_document};
 use turnpike_model::id::lowercase_alphanumeric;
 use turnpike_model::portal::{DisplayOrder, ID_LENGTH, Product};
+use turnpike_model::tags::TagHolder;
 
 /// Maximum number of products: AWS's quota.
 pub(super) const MAX_PRODUCTS: usize = 500;
@@ -32,6 +34,8 @@ impl Target<'_> {
             tags: tagging::read(self.body)?,
             ..Product::default()
         };
+        product.active_tags =
+            own_tags::admit_new(self.control, TagHolder::Product, &product.tags).await?;
         Changes(self.body).text("description", &mut product.description, MAX_DESCRIPTION)?;
         let all = keys::portal_products();
         self.read(|documents| {

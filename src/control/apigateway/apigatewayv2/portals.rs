@@ -11,6 +11,7 @@ use super::portal_status::Sites;
 use super::{Target, date, find_named, room_in};
 use crate::apigateway::tagging;
 use crate::counts::check_count;
+use crate::own_tags;
 use crate::publication;
 use turnpike_catalog::{Edit, Feature, Stored, keys};
 use turnpike_control::Context;
@@ -20,6 +21,7 @@ use turnpike_model::id::lowercase_alphanumeric;
 use turnpike_model::portal::{ID_LENGTH, Portal};
 use turnpike_model::portal_site::Slot;
 use turnpike_model::rest::Strings;
+use turnpike_model::tags::TagHolder;
 
 /// Maximum number of portals: AWS's quota, as the next.
 const MAX_PORTALS: usize = 15;
@@ -52,7 +54,7 @@ impl Target<'_> {
             tags: tagging::read(self.body)?,
             ..Portal::default()
         };
-        tagging::check_of_portal(&portal.tags, &Strings::new())?;
+        own_tags::admit_new(self.control, TagHolder::Portal, &portal.tags).await?;
         let edit = self.apply_to_portal(&mut portal)?;
         self.read(|documents| {
             room_in("An account", documents, &keys::portals(), "portals", MAX_PORTALS)

@@ -8,12 +8,14 @@ use crate::apigateway::stage_variables;
 use crate::apigateway::stages::{MAX_LOG_FORMAT, NO_DEPLOYMENT, check_name};
 use crate::apigateway::{self, mappings, plan_stages};
 use crate::gateway_call::require;
+use crate::{mistakes, own_tags, rollout_end};
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::Control;
 use turnpike_control::wire::{Answer, Error, Input, Members};
 use turnpike_model::http::{DEFAULT, Protocol, Stage};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
 use turnpike_model::rest::{AccessLog, Served};
+use turnpike_model::tags::TagHolder;
 
 /// Maximum number of stages of an API: AWS's limit.
 const MAX_STAGES: usize = 10;
@@ -32,20 +34,9 @@ impl Target<'_> {
             text => name(text)?,
         };
         let mut stage = new(protocol, name, now);
-        stage.tags = apigateway::tagging::read_of_stage(self.body)?;
-        apigateway::tagging::check_releases(&self.control.catalog, &stage.tags).await?;
-        let is_websocket = protocol == Protocol::WebSocket;
-        apigateway::tagging::check_socket_tags(
-            &self.control.catalog,
-            is_websocket,
-            &stage.tags,
-            None,
-        )
-        .await?;
-        match protocol {
-            Protocol::Http => apigateway::tagging::check_of_http_stage(&stage.tags)?,
-            Protocol::WebSocket => apigateway::tagging::check_of_websocket_stage(&stage.tags)?,
-        }
+        stage.tags = apigateway::tagging::read(self.body)?;
+        stage.active_tags =
+            own_tags::admit_new(self.control, TagHolder::stage(protocol), &stage.tags).await?;
         apply(protocol, &mut stage, self.body)?;
         stage.history.add(None, stage.deployment.as_ref(), now, &self.call.caller());
         let key = keys::api_stage(api, &stage.name);
@@ -66,6 +57,7 @@ impl Target<'_> {
             true => self.deploy_by_itself(api).await?,
             false => self.control.settle(index).await,
         }
+        mistakes::warn_of_stage(self.control, api, &stage.name);
         self.answer_stage(201, api, &stage.name)
     }
 
@@ -115,6 +107,8 @@ impl Target<'_> {
                 true => self.deploy_by_itself(api).await?,
                 false => self.control.settle(index).await,
             }
+            rollout_end::announce(self.control, &found.value.served(), &changed.served());
+            mistakes::warn_of_stage(self.control, api, name);
         }
         self.answer_stage(200, api, name)
     }
@@ -209,6 +203,7 @@ pub(super) fn new(protocol: Protocol, name: StageName, now: i64) -> Stage {
         access_log: None,
         client_certificate_id: None,
         tags: Default::default(),
+        active_tags: Default::default(),
         history: Default::default(),
         is_managed: false,
     }
@@ -230,7 +225,7 @@ pub(super) fn rolled_out(control: &Control, stage: &Stage, wanted: &Stage) -> St
         after.canary = None;
     }
     let Served { deployment, canary, variables } =
-        before.changed(after, turnpike_rollouts::rolls_out(&control.catalog, &wanted.tags));
+        before.changed(after, turnpike_rollouts::rolls_out(&control.catalog, wanted));
     Stage { deployment, canary, variables, ..wanted.clone() }
 }
 

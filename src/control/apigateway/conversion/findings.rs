@@ -5,6 +5,9 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use turnpike_model::http::FEATURES_TAG;
+use turnpike_model::tags::{CORS_TAG, Tag};
+
 /// The place of findings about the whole API.
 pub(super) const API: &str = "API";
 
@@ -68,4 +71,9 @@ impl Findings {
     fn add(&mut self, effect: Effect, place: &str, what: String) {
         self.0.insert(Finding { effect, place: place.to_owned(), what });
     }
+}
+
+/// Whether a tag has a meaning for only one type of API, so that a conversion drops it.
+pub(super) fn is_of_one_type(key: &str) -> bool {
+    Tag::named(key).is_some_and(|tag| [FEATURES_TAG, CORS_TAG].contains(&tag.key()))
 }

@@ -2,9 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use super::findings::is_of_one_type;
 use super::findings::{API, Findings};
 use super::http_integrations;
 use crate::apigatewayv2::{apis, routes};
+use turnpike_model::http::Cors;
 use turnpike_model::http::{
     Api, AuthorizationType, Authorizer, FEATURES_TAG, JwtConfiguration, KEY_FROM_AUTHORIZER, Model,
     Protocol, RestFeature, Route, Snapshot, SnapshotRoute,
@@ -13,6 +15,7 @@ use turnpike_model::id::{IntegrationId, ModelId};
 use turnpike_model::rest::{
     self, ApiKeySource, AuthorizerType, EndpointType, IntegrationType, Method,
 };
+use turnpike_model::tags::{CORS_TAG, Tagged};
 
 /// What a finding ends in if REST's features would keep the thing.
 const KEPT_BY_FLAG: &str = "(use --rest-features to keep it)";
@@ -186,7 +189,7 @@ impl Converter<'_> {
         {
             KEY_FROM_AUTHORIZER.clone_into(&mut new.api.api_key_selection_expression);
         }
-        new.api.tags.remove(FEATURES_TAG);
+        new.api.tags.retain(|key, _| !is_of_one_type(key));
         if !features.is_empty() {
             let names: Vec<_> = features.into_iter().map(RestFeature::as_str).collect();
             new.api.tags.insert(FEATURES_TAG.to_owned(), names.join(" "));
@@ -226,6 +229,7 @@ fn settings(source: &rest::Snapshot, findings: &mut Findings) -> Api {
         disable_execute_api_endpoint: api.disable_execute_api_endpoint,
         ip_address_type: api.endpoint.ip_address_type,
         tags: api.tags.clone(),
+        cors: api.tag(CORS_TAG).map(|origins| Cors::for_origins(origins.split_whitespace())),
         ..apis::new(Protocol::Http, api.name.clone(), api.created)
     }
 }

@@ -1,8 +1,9 @@
 //! An HTTP API as a REST API: its settings, methods and authorizers.
 
+use super::findings::is_of_one_type;
 use super::findings::{API, Findings};
 use super::rest_integrations;
-use turnpike_model::http::{self, DEFAULT, FEATURES_TAG, Route};
+use turnpike_model::http::{self, DEFAULT, Route};
 use turnpike_model::id::RequestValidatorId;
 use turnpike_model::rest::{AuthorizationType, Authorizer, Method, RequestValidator, Snapshot};
 
@@ -51,7 +52,7 @@ pub(super) fn convert(source: &http::Snapshot, findings: &mut Findings) -> Snaps
     findings.changed(API, "binary bodies require binary media types");
     let validates = methods.iter().any(|(_, method)| method.request_validator_id.is_some());
     let mut new = Snapshot { authorizers, ..source.rest_view_of(methods) };
-    new.api.tags.remove(FEATURES_TAG);
+    new.api.tags.retain(|key, _| !is_of_one_type(key));
     new.request_validators.extend(validates.then(|| RequestValidator {
         id: RequestValidatorId::new(VALIDATOR),
         name: VALIDATOR.to_owned(),

@@ -28,7 +28,7 @@ pub(crate) fn check(cors: &Cors) -> Result<(), Error> {
     let is_header = |name: &str| HeaderName::try_from(name).is_ok();
     let is_verb =
         |verb: &str| Verb::parse(&verb.to_ascii_uppercase()).is_some_and(|verb| verb != Verb::Any);
-    check_list("allowOrigins", cors.allow_origins.as_deref(), is_origin)?;
+    check_list("allowOrigins", cors.allow_origins.as_deref(), Cors::is_origin)?;
     check_list("allowMethods", cors.allow_methods.as_deref(), is_verb)?;
     check_list("allowHeaders", cors.allow_headers.as_deref(), is_header)?;
     check_list("exposeHeaders", cors.expose_headers.as_deref(), is_header)?;
@@ -59,16 +59,6 @@ fn check_list(
         Some(item) => Err(Error::bad_request(format!("Invalid {name} specified: {item:.200}"))),
         None => Ok(()),
     }
-}
-
-/// A wildcard stands for a whole host, and for no part of one.
-fn is_origin(origin: &str) -> bool {
-    let is_plain = |text: &str| {
-        !text.is_empty()
-            && text.bytes().all(|byte| byte.is_ascii_graphic() && !b"*,".contains(&byte))
-    };
-    matches!(origin, "http://*" | "https://*")
-        || origin.split_once("://").is_some_and(|(scheme, host)| is_plain(scheme) && is_plain(host))
 }
 
 /// A configuration as answers have it.

@@ -45,3 +45,26 @@ pub(crate) const TAG_VALUE: &str = "x-amazon-apigateway-tag-value";
 /// The `path`, `parameters`, `requestBody` or `security` that an operation had before
 /// `turnpike import` changed it. Only annotations read it.
 pub(crate) const ORIGINAL: &str = "x-turnpike-original";
+/// All of API Gateway's extensions.
+pub(crate) const ALL: &[&str] = &[
+    INTEGRATION,
+    ANY_METHOD,
+    AUTH,
+    AUTHTYPE,
+    AUTHORIZER,
+    API_KEY_SOURCE,
+    BINARY_MEDIA_TYPES,
+    MINIMUM_COMPRESSION_SIZE,
+    POLICY,
+    GATEWAY_RESPONSES,
+    REQUEST_VALIDATORS,
+    REQUEST_VALIDATOR,
+    DOCUMENTATION,
+    ENDPOINT_CONFIGURATION,
+    SECURITY_POLICY,
+    ENDPOINT_ACCESS_MODE,
+    CORS,
+    INTEGRATIONS,
+    IMPORT_EXPORT_VERSION,
+    TAG_VALUE,
+];

@@ -19,6 +19,7 @@ use turnpike_model::portal_site::{
     StageAddress,
 };
 use turnpike_model::rest::{Strings, Verb};
+use turnpike_model::tags;
 use turnpike_reference::Reference;
 
 /// The section of endpoints that have no tag.
@@ -104,7 +105,9 @@ impl Draft {
             (all.pick(&keys::portal_product(id)), pages, endpoints)
         });
         let Some(product) = product else { return Ok(None) };
-        let Product { id, name, description, order, tags, .. } = product.read()?;
+        let product = product.read()?;
+        let tags = tags::acting(&product);
+        let Product { id, name, description, order, .. } = product;
         let (mut pages, mut wanted): (Vec<ProductPage>, Vec<EndpointPage>) =
             (decode(&pages)?, decode(&endpoints)?);
         pages.sort_by(|a, b| a.title.cmp(&b.title));

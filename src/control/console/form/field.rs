@@ -1,6 +1,8 @@
 //! The fields of forms. In the browser a field's value is a text, a truth value or an object of
 //! texts; [`Field::typed`] makes the member of a call of it.
 
+use std::borrow::Cow;
+
 use futures_util::future::LocalBoxFuture;
 use serde_json::{Value, json};
 
@@ -21,7 +23,7 @@ pub(crate) struct Field {
     pub(super) name: &'static str,
     pub(super) label: &'static str,
     pub(super) kind: Kind,
-    pub(super) hint: &'static str,
+    pub(super) hint: Cow<'static, str>,
     pub(super) is_required: bool,
     pub(super) options: Options,
     pub(super) condition: Option<(&'static str, &'static str)>,
@@ -87,8 +89,8 @@ impl Field {
     }
 
     /// With a sentence below its label.
-    pub(crate) fn hint(self, hint: &'static str) -> Self {
-        Self { hint, ..self }
+    pub(crate) fn hint(self, hint: impl Into<Cow<'static, str>>) -> Self {
+        Self { hint: hint.into(), ..self }
     }
 
     /// With the value that it has where there is no other.

@@ -2,6 +2,7 @@
 
 use super::prelude::*;
 use super::{api, certificates, tags};
+use turnpike_model::tags::TagHolder;
 
 /// The operation that lists them.
 pub(super) const LIST: &str = "apigateway GetDomainNames GET /domainnames";
@@ -100,6 +101,6 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
         let table = rules.map(|all| view::table(visit, &columns, &all, "No routing rules."));
         page.part("Routing rules", Vec::new(), table);
     }
-    tags::add(&mut page, "/domainnames/{domainName}", &domain);
+    tags::add(&mut page, "/domainnames/{domainName}", TagHolder::Other, &domain);
     Ok(page)
 }

@@ -2,6 +2,7 @@
 
 use super::prelude::*;
 use super::tags;
+use turnpike_model::tags::TagHolder;
 
 /// The operation that lists them.
 pub(super) const LIST: &str = "apigateway GetApiKeys GET /apikeys";
@@ -62,7 +63,7 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let advice = "This key is not in a usage plan. Add it to one to grant access to a stage.";
     let table = plans.map(|all| view::table(visit, &columns, &all, advice));
     page.part("Usage plans", vec![join], table);
-    tags::add(&mut page, "/apikeys/{id}", &key);
+    tags::add(&mut page, "/apikeys/{id}", TagHolder::ApiKey, &key);
     Ok(page)
 }
 

@@ -31,6 +31,7 @@ mod tags;
 mod templates;
 mod v2;
 mod vpc_links;
+mod warnings;
 mod web_acls;
 
 use futures_util::future::LocalBoxFuture;
@@ -72,7 +73,10 @@ pub(crate) const MENU: &[(&str, &[(&str, &str)])] = &[
             ("Audit trail", "/audit"),
         ],
     ),
-    ("Cluster", &[("Nodes", "/nodes"), ("Users, roles, policies", "/access")]),
+    (
+        "Cluster",
+        &[("Nodes", "/nodes"), ("Warnings", "/warnings"), ("Users, roles, policies", "/access")],
+    ),
     ("", &[("User manual", "/manual")]),
 ];
 
@@ -153,6 +157,7 @@ routes! {
     "/alarms/{AlarmName}" => alarms::show,
     "/audit" => audit::show,
     "/nodes" => nodes::show,
+    "/warnings" => warnings::show,
     "/account" => access::account::show,
     "/access" => access::users::list,
     "/access/users/{UserName}" => access::users::show,

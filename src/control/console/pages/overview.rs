@@ -2,7 +2,7 @@
 
 use super::metrics::{self, Graph};
 use super::prelude::*;
-use super::{alarms, apis, nodes};
+use super::{alarms, apis, nodes, warnings};
 use crate::view::chart::Event;
 
 /// Maximum number of APIs of each version in the charts, and of stages in the table.
@@ -61,8 +61,12 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
         page.table("Rollouts in progress or in the last day", Vec::new(), &ROLLOUTS, &rollouts, "");
     }
     let ringing = if can_list { alarms::ringing(visit).await } else { Markup::default() };
+    let mistakes = if can_list { warnings::banner(visit).await } else { Markup::default() };
     let health = status.as_ref().map(nodes::health).unwrap_or_default();
-    page.parts.insert(0, html! { div.parts { (health) (ringing) (rollbacks(visit, &rollouts)) } });
+    page.parts.insert(
+        0,
+        html! { div.parts { (health) (ringing) (rollbacks(visit, &rollouts)) (mistakes) } },
+    );
     let members = status.map(|it| view::table(visit, &nodes::COLUMNS, it.list("members"), ""));
     page.part("Nodes", Vec::new(), members);
     Ok(page)

@@ -1,6 +1,7 @@
 //! Usage plans, their stages, and what their keys have used.
 
 use turnpike_model::http::RestFeature;
+use turnpike_model::tags::TagHolder;
 
 use super::prelude::*;
 use super::{api, apis, keys, tags};
@@ -75,7 +76,7 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
     ];
     let advice = "No stages. Add the stages that this plan's keys can call.";
     page.table("Stages", vec![add], &columns, &stages, advice);
-    tags::add(&mut page, "/usageplans/{id}", &plan);
+    tags::add(&mut page, "/usageplans/{id}", TagHolder::UsagePlan, &plan);
     Ok(page)
 }
 

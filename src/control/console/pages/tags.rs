@@ -1,24 +1,95 @@
 //! The tags of API Gateway's resources.
 
+use turnpike_model::tags::{TAGS, Tag, TagHolder, TagValues, shown_value};
+
 use super::prelude::*;
 
-/// Adds the tags of what is `shown`. `path` is the template of the path in its ARN.
-pub(super) fn add(page: &mut Page<'_>, path: &str, shown: &Value) {
+/// The calls that change the tags of one resource.
+#[derive(Clone)]
+struct Tagging {
+    arn: String,
+    tag: String,
+    untag: String,
+}
+
+impl Tagging {
+    fn form(&self, id: &str, title: &str) -> Form {
+        Form::new(id, title, &self.tag).with(json!({"resourceArn": self.arn, "tags": {}}))
+    }
+
+    fn removal(&self, key: &str) -> Call {
+        Call::new(&self.untag, json!({"resourceArn": self.arn, "tagKeys": key}))
+    }
+}
+
+/// Adds the tags of what is `shown`, and a labeled field for each of Turnpike's tags that it can have.
+/// `path` is the template of the path in its ARN.
+pub(super) fn add(page: &mut Page<'_>, path: &str, holder: TagHolder, shown: &Value) {
     let path = text::fill(path, &mut |name| page.visit.name(name).to_owned());
-    let arn = page.visit.host.site().gateway_arn(&path);
     let is_v2 = path.starts_with("/apis/");
     let (service, verb, root) =
         if is_v2 { ("apigatewayv2", "POST", "/v2") } else { ("apigateway", "PUT", "") };
-    let tag = format!("{service} TagResource {verb} {root}/tags/{{resourceArn}}");
-    let untag = format!("{service} UntagResource DELETE {root}/tags/{{resourceArn}}");
+    let tagging = Tagging {
+        arn: page.visit.host.site().gateway_arn(&path),
+        tag: format!("{service} TagResource {verb} {root}/tags/{{resourceArn}}"),
+        untag: format!("{service} UntagResource DELETE {root}/tags/{{resourceArn}}"),
+    };
+    if settings_of(holder).next().is_some() {
+        page.settings("Turnpike settings", settings(tagging.clone(), holder, &shown["tags"]));
+    }
     let before = shown["tags"].clone();
-    let form = Form::new("tags", "Edit tags", &tag).with(json!({"resourceArn": arn, "tags": {}}));
-    let form = form.fields(vec![Pairs.of("tags", "Tags")]).editing(shown).plan(move |call| {
+    let form = tagging.form("tags", "Edit tags").fields(vec![Pairs.of("tags", "Tags")]);
+    let form = form.editing(shown).plan(move |mut call| {
         let gone =
             before.entries("").into_iter().filter(|(key, _)| call.input["tags"][key].is_null());
-        let gone =
-            gone.map(|(key, _)| Call::new(&untag, json!({"resourceArn": arn, "tagKeys": key})));
-        Ok([call.clone()].into_iter().chain(gone).collect())
+        let gone: Vec<_> = gone.map(|(key, _)| tagging.removal(key)).collect();
+        // Sending an unchanged tag of Turnpike would activate it, if an earlier release has stored it.
+        if let Value::Object(tags) = &mut call.input["tags"] {
+            tags.retain(|key, value| Tag::named(key).is_none() || before[key] != *value);
+        }
+        Ok([call].into_iter().chain(gone).collect())
     });
     page.card("Tags", vec![form], view::pairs_or(&shown["tags"], "No tags."));
+}
+
+fn settings_of(holder: TagHolder) -> impl Iterator<Item = &'static Tag> {
+    TAGS.iter().filter(move |tag| tag.holders.contains(&holder) && tag.values != TagValues::Mark)
+}
+
+/// The form for Turnpike's own tags. A tag keeps the name that the resource has for it.
+fn settings(tagging: Tagging, holder: TagHolder, tags: &Value) -> Form {
+    let value = |tag: &Tag| shown_value(tags, tag.key());
+    let current: Value = settings_of(holder).map(|tag| (tag.name, value(tag))).collect();
+    let fields = settings_of(holder).map(|tag| field(tag, value(tag))).collect();
+    let (tags, before) = (tags.clone(), current.clone());
+    let form = tagging.form("turnpike", "Edit Turnpike settings").fields(fields).editing(&current);
+    form.plan(move |mut call| {
+        let mut removals = Vec::new();
+        for tag in settings_of(holder) {
+            let wanted = take(&mut call.input, tag.name);
+            if wanted.str("") == before[tag.name].str("") {
+                continue;
+            }
+            if wanted.is_null() {
+                let names = tags.entries("").into_iter().map(|(key, _)| key);
+                let names = names.filter(|key| [tag.name, tag.key()].contains(&key.as_str()));
+                removals.extend(names.map(|key| tagging.removal(key)));
+            } else {
+                call.input["tags"][tag.name_among(&tags, tag.name)] = wanted;
+            }
+        }
+        Ok([call].into_iter().chain(removals).collect())
+    })
+}
+
+fn field(tag: &'static Tag, stored: Option<&str>) -> Field {
+    let TagValues::OneOf(words) = tag.values else {
+        return Line
+            .of(tag.name, tag.label)
+            .hint(format!("{} Expected: {}.", tag.purpose, tag.expected));
+    };
+    // An invalid value that is stored must stay a choice, or saving the form would remove it.
+    let all = words.iter().copied().chain(stored.filter(|it| !it.is_empty() && !tag.accepts(it)));
+    let options = all.map(|word| (word.to_owned(), word.to_owned())).collect();
+    Choice.of(tag.name, tag.label).among("=Not set").options(options).hint(tag.purpose)
 }

@@ -16,6 +16,7 @@ use turnpike_control::wire::query::Form;
 use turnpike_control::wire::typed::tag_list;
 use turnpike_model::balancer::{POOL_TAG_PREFIX, PoolSettings, ResourceKind, ResourceName};
 use turnpike_model::rest::Strings;
+use turnpike_model::tags::{self, ActiveTags, TagHolder};
 
 const RULES: TagRules = TagRules {
     invalid: Error::validation,
@@ -58,6 +59,12 @@ impl Target<'_> {
     pub(super) async fn check_pool_settings(&self) -> Result<(), Error> {
         let added = changes(self.form)?.added;
         PoolSettings::of_tags(&added).map_err(Error::validation)?;
+        for mistake in tags::mistakes(TagHolder::Pool, &added, &ActiveTags::default()) {
+            // A stack gives its tags to all of its resources.
+            if mistake.misplaced.is_none() {
+                self.context.control.warn_of_mistake(&mistake.problem, &mistake.remedy);
+            }
+        }
         if added.keys().any(|key| key.starts_with(POOL_TAG_PREFIX)) {
             self.require(Feature::POOL_SETTINGS).await?;
         }

@@ -1,21 +1,30 @@
-//! Answers browsers for an HTTP API with a CORS configuration (docs/internals/aws/http-apis.md#cors).
+//! Answers browsers for an API with a CORS configuration (docs/internals/aws/http-apis.md#cors), and
+//! lets their preflight requests pass without an API key (docs/openapi.md#browsers).
 
 use http::StatusCode;
 
-use super::state::{Context, Located, Outcome};
+use super::state::{Context, Located, Outcome, Routed};
 use crate::stage::{CompiledCors, CompiledMethod, TargetKind};
 use turnpike_http::{Body, Headers, Reply};
+use turnpike_mapping::query::Query;
 use turnpike_model::rest::behavior::{BehaviorVersion, Difference};
 use turnpike_model::rest::{AuthorizationType, Verb};
+
+/// The letters of the headers and query parameters by which frameworks let a request choose another
+/// method.
+const METHOD_OVERRIDES: [&str; 5] =
+    ["method", "httpmethod", "xhttpmethod", "xhttpmethodoverride", "xmethodoverride"];
 
 /// The response to a preflight request that no route takes.
 #[inline]
 pub(super) fn preflight(located: &Located, outcome: &mut Outcome) -> Option<Reply> {
     let deployed = located.stage.deployed(located.side);
-    let api = deployed.http.as_ref()?;
-    api.cors.as_ref().filter(|_| CompiledCors::is_preflight(&located.request))?;
-    let found = api.find(&located.path, "OPTIONS");
-    if found.is_some_and(|found| takes_preflights(found.method, deployed.behavior)) {
+    deployed.cors.as_ref().filter(|_| CompiledCors::is_preflight(&located.request))?;
+    // Only an HTTP API without Turnpike's tag follows AWS, where a route takes precedence.
+    if let Some(api) = deployed.http.as_ref().filter(|_| deployed.open_preflights.is_none())
+        && let Some(found) = api.find(&located.path, "OPTIONS")
+        && takes_preflights(found.method, deployed.behavior)
+    {
         return None;
     }
     outcome.decided("CORS", |_| {
@@ -38,12 +47,43 @@ fn takes_preflights(route: &CompiledMethod, behavior: BehaviorVersion) -> bool {
         || behavior.has(Difference::Preflights) && !has_rest_features
 }
 
+/// Whether a request is a preflight that needs no API key. Anyone can imitate a preflight, so it must
+/// not be able to do more than ask for headers: it has no body, and no other method in disguise.
+#[cold]
+pub(super) fn needs_no_key(routed: &Routed, context: &Context) -> bool {
+    let (request, method) = (&routed.request, &routed.method);
+    let query = Query::parse(request.uri.query().unwrap_or_default());
+    let open = context.deployed().and_then(|deployed| deployed.open_preflights.as_ref());
+    open.is_some_and(|open| open.include(&method.resource_path, method.verb))
+        && CompiledCors::is_preflight(request)
+        && CompiledCors::is_preflight(context.head())
+        && request.body.length() == Some(0)
+        && !request
+            .headers
+            .iter()
+            .any(|(name, _)| overrides_method(&String::from_utf8_lossy(name.as_bytes())))
+        && !query.iter().any(|(name, _)| overrides_method(name))
+}
+
+/// Frameworks differ in the punctuation that they ignore. A plain `method` is an ordinary parameter.
+fn overrides_method(name: &str) -> bool {
+    let letters = name.replace(|sign: char| !sign.is_ascii_alphanumeric(), "");
+    name != "method" && METHOD_OVERRIDES.iter().any(|known| known.eq_ignore_ascii_case(&letters))
+}
+
 /// Gives any response of the API its CORS headers, in place of the integration's.
 #[inline]
 pub(super) fn mark(reply: &mut Reply, context: &Context) {
-    if let Some(cors) =
-        context.deployed().and_then(|deployed| deployed.http.as_ref()?.cors.as_ref())
-    {
+    let Some(deployed) = context.deployed() else { return };
+    if let Some(cors) = &deployed.cors {
         cors.apply(context.head(), &mut reply.headers);
+    }
+    // A backend that ignores the method would send its data to a caller without a key.
+    if deployed.open_preflights.is_some()
+        && reply.status.is_success()
+        && CompiledCors::is_preflight(context.head())
+    {
+        reply.body = Body::Empty;
+        reply.headers.remove("content-length");
     }
 }

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::rest::{Throttle, UsagePlan, Verb};
+use turnpike_model::tags::{AVAILABILITY_TAG, PREFER_SERVING, Tagged};
 use turnpike_observe::plan_metrics::PlanMetrics;
 
 /// A plan's limits, shared by all of its keys that are in use.
@@ -45,7 +46,7 @@ impl Limits {
 
     /// Whether requests are served without a token while the cluster can't agree on leases.
     pub(crate) fn prefers_serving(&self) -> bool {
-        self.plan.tags.get("availability").is_some_and(|value| value == "prefer-serving")
+        self.plan.tag(AVAILABILITY_TAG) == Some(PREFER_SERVING)
     }
 }
 
@@ -75,5 +76,6 @@ pub(crate) fn trial_plan(quota: turnpike_model::rest::Quota) -> UsagePlan {
         throttle: None,
         quota: Some(quota),
         tags: std::collections::BTreeMap::new(),
+        active_tags: Default::default(),
     }
 }

@@ -46,6 +46,7 @@ pub(super) fn deploy(url: &FunctionUrl, function: &str) -> Edit {
         access_log: None,
         client_certificate_id: None,
         tags: Default::default(),
+        active_tags: Default::default(),
         history: Default::default(),
         is_managed: true,
     };
@@ -76,6 +77,7 @@ fn api(url: &FunctionUrl, region: &str) -> Api {
         disable_schema_validation: None,
         ip_address_type: IpAddressType::Ipv4,
         tags: Default::default(),
+        active_tags: Default::default(),
         region: Some(region.to_owned()),
         cors,
         behavior: Some(BehaviorVersion::NEWEST),

@@ -18,7 +18,7 @@ use crate::store::Store;
 use crate::template::{Secrets, items, text};
 use turnpike_catalog::{Edit, Key, Sealed, Stored, Witness, keys};
 use turnpike_control::wire::Error;
-use turnpike_control::{AWS_REJECTS, FOREIGN_PACKAGE, NO_EFFECT};
+use turnpike_control::{AWS_REJECTS, FOREIGN_PACKAGE, MISTAKE, NO_EFFECT, ROLLOUT_ENDED};
 use turnpike_control::{Exempt, exempting};
 use turnpike_identity::sigv4::hex_sha256;
 use turnpike_model::id::ApiId;
@@ -230,6 +230,21 @@ impl<'a> Step<'a> {
         })
     }
 
+    /// Gives the resource the warnings of a response that stacks show. Returns whether it has others.
+    fn pass_on_warnings(&self, headers: &[(&str, String)]) -> bool {
+        let shown = [AWS_REJECTS, FOREIGN_PACKAGE, NO_EFFECT, ROLLOUT_ENDED];
+        let mut has_others = false;
+        for (_, warning) in headers.iter().filter(|it| it.0 == "x-turnpike-warning") {
+            if shown.iter().any(|start| warning.starts_with(start)) {
+                self.warn(warning);
+            } else {
+                // A later resource of the stack may correct a mistake, which `doctor` lists otherwise.
+                has_others |= !warning.starts_with(MISTAKE);
+            }
+        }
+        has_others
+    }
+
     async fn once(
         &self,
         body: String,
@@ -262,15 +277,8 @@ impl<'a> Step<'a> {
             Some(made) => made,
             None => match send(Rc::clone(&entry) as Rc<dyn Witness>).await {
                 Ok(response) => {
-                    let warnings =
-                        response.headers.iter().filter(|it| it.0 == "x-turnpike-warning");
-                    let (tolerated, others): (Vec<_>, Vec<_>) = warnings.partition(|it| {
-                        [AWS_REJECTS, FOREIGN_PACKAGE, NO_EFFECT]
-                            .iter()
-                            .any(|start| it.1.starts_with(start))
-                    });
-                    tolerated.into_iter().for_each(|(_, warning)| self.warn(warning));
-                    if !others.is_empty() && collection == "deployments" {
+                    let has_other_warnings = self.pass_on_warnings(&response.headers);
+                    if has_other_warnings && collection == "deployments" {
                         self.warn(FAULTY_DEPLOYMENT);
                     } else if is_rest && drops_protection(&response.body) {
                         self.warn(FAULTY_IMPORT);

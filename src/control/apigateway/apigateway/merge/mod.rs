@@ -5,13 +5,16 @@
 
 mod annotations;
 mod api;
+mod keeping;
 mod named;
+mod outlines;
 mod resources;
 
 use std::collections::{BTreeMap, HashMap};
 
 use crate::openapi::annotations::Previous;
 use crate::openapi::import::{Description, Report};
+use crate::retention::{CommandParameters, Preview};
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::{Error, Members};
 use turnpike_model::id::ResourceId;
@@ -50,8 +53,10 @@ pub(super) struct Before {
 pub(super) struct Plan {
     /// The API afterwards.
     pub(super) api: RestApi,
-    /// All changes.
-    pub(super) edit: Edit,
+    /// All changes, unless there is nothing to store.
+    pub(super) edit: Option<Edit>,
+    /// The old and new values, if the command has asked for them.
+    pub(super) preview: Option<Preview>,
     /// The same, for people.
     pub(super) changes: Vec<Change>,
 }
@@ -98,7 +103,11 @@ impl Before {
     }
 
     /// An API that there is. One condition a kind of thing, as an API may have thousands of them.
-    pub(super) fn read(documents: &Documents<'_>, found: Stored<RestApi>) -> Result<Self, Error> {
+    pub(super) fn read(
+        documents: &Documents<'_>,
+        found: Stored<RestApi>,
+        annotations: Previous,
+    ) -> Result<Self, Error> {
         fn by<K: Ord, T>(found: Vec<Stored<T>>, key: impl Fn(&T) -> K) -> BTreeMap<K, T> {
             found.into_iter().map(|found| (key(&found.value), found.value)).collect()
         }
@@ -117,18 +126,28 @@ impl Before {
             methods,
             models: by(documents.list(&keys::models(api))?, |it| it.name.clone()),
             authorizers: by(documents.list(&keys::authorizers(api))?, |it| it.name.clone()),
-            request_validators: by(documents.list(&keys::request_validators(api))?, |it| {
-                it.name.clone()
-            }),
+            request_validators: validators(documents.list(&keys::request_validators(api))?),
             gateway_responses: by(documents.list(&keys::gateway_responses(api))?, |it| it.kind),
             documentation: by(documents.list(&keys::documentation_parts(api))?, |it| {
                 it.location.completed()
             }),
-            annotations: Previous::pick(documents, keys::annotations(api)),
+            annotations,
             api: found.value.clone(),
             found: Some(found),
         })
     }
+}
+
+/// Request validators by name. Their names are not unique, so a repeated name gets the ID as a suffix.
+fn validators(found: Vec<Stored<RequestValidator>>) -> BTreeMap<String, RequestValidator> {
+    let mut all = BTreeMap::new();
+    for Stored { value, .. } in found {
+        let is_taken = all.contains_key(&value.name);
+        let name =
+            if is_taken { format!("{} ({})", value.name, value.id) } else { value.name.clone() };
+        all.insert(name, value);
+    }
+    all
 }
 
 /// That nobody changes meanwhile what was read.
@@ -149,11 +168,16 @@ pub(super) fn plan(
     mut before: Before,
     mut description: Description,
     mode: Mode,
+    command: Option<&CommandParameters>,
     report: &mut Report,
 ) -> Result<Plan, Error> {
     let mut changes = Vec::new();
     let mut edit = std::mem::take(&mut before.edit);
-    let api = api::settings(&before.api, &description, mode, report);
+    named::check(&description, report);
+    named::keep_ids(&before, &mut description);
+    let imported = annotations::Imported::take(&mut description, &before.api.id);
+    let settle = |description: &Description| api::settings(&before.api, description, mode, report);
+    let (api, record, preview) = keeping::keep(&before, &mut description, (mode, command), settle)?;
     match &before.found {
         None => {
             edit = edit.create(&keys::rest_api(&api.id), &api);
@@ -165,16 +189,17 @@ pub(super) fn plan(
         }
         Some(_) => {}
     }
-    named::check(&description, report);
-    named::keep_ids(&before, &mut description);
     let (edit, ids) = resources::settle(&before, &description, mode, report, &mut changes, edit);
-    let annotated = annotations::settle(&before, &mut description, &ids, mode, report)?;
+    let annotations = imported.settle(&before, &ids, mode, report);
     let edit = named::settle(&before, description, mode, &mut changes, edit);
+    let annotated = before.annotations.replace(annotations, record.into_stored());
     // Almost every other change affects the annotations too, so they are listed only on their own.
-    if annotated.is_some() && changes.is_empty() {
+    if annotated.is_visible && changes.is_empty() {
         changes.push(Change::new("changed", "API reference", api.name.as_str()));
     }
-    Ok(Plan { api, edit: edit.and(annotated.unwrap_or_default()), changes })
+    let is_stored = !changes.is_empty() || annotated.edit.is_some();
+    let edit = is_stored.then(|| edit.and(annotated.edit.unwrap_or_default()));
+    Ok(Plan { api, edit, preview, changes })
 }
 
 #[cfg(test)]

@@ -167,12 +167,17 @@ impl Settling<'_> {
                 self.changes.push(Change::new("removed", "method", format!("{verb} {path}")));
             }
         }
-        let stays = |method: &&Method| mode == Mode::Merge && !described.contains_key(&method.verb);
+        let stays = |method: &&Method| {
+            mode == Mode::Merge && !described.contains_key(&method.verb)
+                || description.kept_methods.contains(&(path.to_owned(), method.verb))
+        };
         for method in before.values().filter(stays) {
             self.check_kept_authorizer(method, description);
         }
         for (verb, method) in described {
-            self.check(path, method, description, mode);
+            if !description.kept_methods.contains(&(path.to_owned(), *verb)) {
+                self.check(path, method, description, mode);
+            }
             let method = with_ids(method, id, description);
             let how = match before.get(verb) {
                 Some(old) if *old == method => continue,

@@ -15,6 +15,7 @@ use turnpike_model::rest::{ApiKeySource, Endpoint, EndpointType, IpAddressType};
 pub(super) fn options(base_path: BasePath) -> Options {
     Options {
         is_lenient: false,
+        is_from_command: false,
         api: ApiId::new("abcdefghij"),
         region: "us-east-1".to_owned(),
         account: "000000000000".to_owned(),
@@ -47,6 +48,7 @@ pub(super) fn api() -> RestApi {
         region: None,
         behavior: None,
         tags: Default::default(),
+        active_tags: Default::default(),
         root: ResourceId::new("root"),
     }
 }
@@ -74,8 +76,8 @@ fn outcome(bytes: &[u8]) -> Value {
     for authorizer in authorizers.as_object_mut().into_iter().flat_map(|all| all.values_mut()) {
         authorizer["id"] = Value::Null;
     }
-    let plan =
-        plan(Before::nothing(api()), description, Mode::Overwrite, &mut report).expect("a plan");
+    let plan = plan(Before::nothing(api()), description, Mode::Overwrite, None, &mut report)
+        .expect("a plan");
     let problems = report.problems();
     if !problems.is_empty() {
         return json!({"problems": problems, "warnings": report.warnings()});
@@ -121,7 +123,7 @@ fn after(before: &Before, document: &str, mode: Mode) -> (Before, Vec<String>) {
         let again = copy(api.unwrap_or(before));
         let mut described =
             import::read(document.as_bytes(), &options(BasePath::Ignore)).expect("OpenAPI").0;
-        let planned = plan(again, description, mode, &mut report).expect("a plan");
+        let planned = plan(again, description, mode, None, &mut report).expect("a plan");
         assert_eq!(report.problems(), Vec::<String>::new());
         named::keep_ids(before, &mut described);
         (planned, described)
@@ -213,8 +215,8 @@ fn base_paths_are_ignored_prepended_or_split() {
     ] {
         let (description, mut report) =
             import::read(document.as_bytes(), &options(mode)).expect("OpenAPI");
-        let plan =
-            plan(Before::nothing(api()), description, Mode::Merge, &mut report).expect("a plan");
+        let plan = plan(Before::nothing(api()), description, Mode::Merge, None, &mut report)
+            .expect("a plan");
         let paths: Vec<&str> = plan
             .changes
             .iter()
@@ -245,8 +247,8 @@ fn a_large_document_is_read() {
     assert!(document.len() > 1_500_000, "{} bytes", document.len());
     let (description, mut report) =
         import::read(document.as_bytes(), &options(BasePath::Ignore)).expect("OpenAPI");
-    let plan =
-        plan(Before::nothing(api()), description, Mode::Overwrite, &mut report).expect("a plan");
+    let plan = plan(Before::nothing(api()), description, Mode::Overwrite, None, &mut report)
+        .expect("a plan");
     assert_eq!(report.problems(), Vec::<String>::new());
     assert_eq!(plan.changes.iter().filter(|change| change.kind == "method").count(), 2700);
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
+use crate::openapi::annotations::AnnotationsChange;
 use turnpike_catalog::{Document, Edit, Key, keys};
 use turnpike_model::http::{Authorizer, Integration, IntegrationResponse, Model, Route, Snapshot};
 use turnpike_model::id::RouteId;
@@ -45,8 +46,9 @@ impl Difference {
 
     /// Adds the edit of the annotations, if they change. Almost every other change affects them
     /// too, so they are listed only on their own.
-    pub(super) fn with_annotations(mut self, edit: Option<Edit>, name: &str) -> Self {
-        if edit.is_some() && self.changes.is_empty() {
+    pub(super) fn with_annotations(mut self, annotated: AnnotationsChange, name: &str) -> Self {
+        let AnnotationsChange { edit, is_visible } = annotated;
+        if is_visible && self.changes.is_empty() {
             self.changes.push(change("changed", "API reference", name));
         }
         Self { edit: self.edit.and(edit.unwrap_or_default()), ..self }

@@ -5,6 +5,7 @@
 
 mod difference;
 mod ids;
+mod keeping;
 mod parts;
 
 use std::collections::HashMap;
@@ -15,9 +16,12 @@ use super::changes::missing;
 use super::vpc_links::rely_on_link;
 use super::{Target, apis, deployments, find_api};
 use crate::apigateway::access::check_imported_tags;
-use crate::apigateway::tagging;
+use crate::apigateway::imports::with_preview;
+use crate::definition::cors;
 use crate::openapi::annotations::{self, Previous};
-use crate::openapi::import::{Options, http};
+use crate::openapi::import::http::{self, HttpDescription};
+use crate::openapi::import::{Options, Report};
+use crate::own_tags;
 use difference::Difference;
 use turnpike_catalog::{Edit, Feature, keys};
 use turnpike_control::Context;
@@ -27,13 +31,14 @@ use turnpike_model::annotations::{Annotations, Declarations};
 use turnpike_model::http::{Protocol, Snapshot};
 use turnpike_model::id::ApiId;
 use turnpike_model::rest::TransferMode;
+use turnpike_model::tags::TagHolder;
 use turnpike_model::work;
 
 /// What policies can ask about an imported document: the members that single calls would have.
 pub(super) fn describe(context: &Context) -> Value {
     let (control, api) = (&context.control, context.api());
     let found = control.catalog.read(|documents| find_api(documents, &api));
-    let tags = found.map(|found| found.value.tags).unwrap_or_default();
+    let tags = found.map(|found| (found.value.tags, found.value.active_tags)).unwrap_or_default();
     let options = Options::new(api, &control.region_for(&context.call), &control.settings.account);
     let text = context.input.members.typed().0["body"].as_str().unwrap_or_default();
     let Ok((read, _)) = http::read(text, &options, tags) else { return Value::Null };
@@ -55,7 +60,7 @@ impl Target<'_> {
         let mut api =
             apis::new(Protocol::Http, self.as_v1().untitled(), self.control.clock.seconds());
         api.region = self.control.home_of(self.call);
-        Box::pin(self.import(&parts::none(api), None)).await
+        Box::pin(self.import(context, &parts::none(api), None)).await
     }
 
     /// Replaces routes, integrations, authorizers, models and CORS in one commit. Stages that deploy
@@ -81,15 +86,84 @@ impl Target<'_> {
                 .unchanged(documents, &keys::api_models(api));
             Ok((deployments::current(documents, found.value)?, unchanged))
         })?;
-        Box::pin(self.import(&before, Some(unchanged))).await
+        Box::pin(self.import(context, &before, Some(unchanged))).await
     }
 
     /// `unchanged` relies on the API being as `before` has it; a new API has none.
-    async fn import(&self, before: &Snapshot, unchanged: Option<Edit>) -> Result<Answer, Error> {
+    async fn import(
+        &self,
+        context: &Context,
+        before: &Snapshot,
+        unchanged: Option<Edit>,
+    ) -> Result<Answer, Error> {
         let (v1, api) = (self.as_v1(), &before.api.id);
+        let command = v1.command_parameters(TagHolder::HttpApi).await?;
+        let (mut described, mut report) = self.read_document(before).await?;
+        let mut after = self.make_parts(&before.api, &described, &mut report).await;
+        ids::keep(before, &mut after);
+        let annotations = described.annotations.take().map(|read| bound(read, &after));
+        let previous = Previous::read(&self.control.catalog, keys::api_annotations(api))?;
+        let known = (previous.value(), &described.stated);
+        self.admit_tags(before, &mut after, &described, &mut report).await?;
+        let (record, preview) = keeping::keep(before, &mut after, known, command.as_ref())?;
+        let links = self.check_merged(&after, &mut report);
+        let mut warnings =
+            report.accept(v1.is_set("failOnWarnings")).map_err(Error::bad_request)?;
+        let mut integrations = after.integrations.iter().map(|found| &found.integration);
+        if let Some(streamed) =
+            integrations.find(|it| it.transfer_mode == Some(TransferMode::Stream))
+        {
+            self.check_streaming(streamed, None).await?;
+        }
+        let annotations = annotations.filter(annotations::fits).unwrap_or_else(|| {
+            warnings.push(format!("the document: {}", annotations::TOO_LARGE));
+            Annotations::default()
+        });
+        let annotated = previous.replace(annotations, record.into_stored());
+        let difference = Difference::between(before, &after, unchanged);
+        let (changes_api, is_recorded) = (!difference.changes.is_empty(), annotated.edit.is_some());
+        let Difference { edit, changes } = difference.with_annotations(annotated, &after.api.name);
+        let (status, members) = if v1.is_dry_run() {
+            let members = Members::new().set("name", after.api.name.as_str());
+            (200, with_preview(context, api, members.set("changes", changes), preview))
+        } else {
+            if changes_api || is_recorded {
+                self.commit(edit.and(links)).await?;
+            }
+            if changes_api {
+                self.deploy_by_itself(api).await?;
+            } else if !changes.is_empty() {
+                self.refresh_annotations(api).await;
+            }
+            (201, self.api_members(&after.api))
+        };
+        let members = members.unless_empty("importInfo", report.information());
+        Ok(Answer::json(status, members.unless_empty("warnings", warnings)))
+    }
+
+    /// Checks the document's tags, and activates Turnpike's own.
+    async fn admit_tags(
+        &self,
+        before: &Snapshot,
+        after: &mut Snapshot,
+        described: &HttpDescription,
+        report: &mut Report,
+    ) -> Result<(), Error> {
+        let (holder, written) = (TagHolder::HttpApi, system_tags::split(&described.tags).1);
+        match own_tags::admit(self.control, holder, &before.api, &after.api.tags, &written).await {
+            Ok(active) => after.api.active_tags = active,
+            Err(error) if error.parts().0 == 400 => {
+                report.refuse("Unable to configure the API", error)
+            }
+            Err(error) => return Err(error),
+        }
+        Ok(())
+    }
+
+    async fn read_document(&self, before: &Snapshot) -> Result<(HttpDescription, Report), Error> {
         let text = self.body.text("body")?.ok_or_else(|| missing("body"))?;
-        let options = v1.import_options(api)?;
-        let tags = before.api.tags.clone();
+        let options = self.as_v1().import_options(&before.api.id)?;
+        let tags = (before.api.tags.clone(), before.api.active_tags.clone());
         // The body holds the memory that is reserved for this work, even if the call is cancelled.
         let body = self.call.body.clone();
         let reading = tokio::task::spawn_blocking(work::carried(move || {
@@ -97,50 +171,24 @@ impl Target<'_> {
             http::read(&text, &options, tags)
         }));
         let reading = reading.await;
-        let (mut described, mut report) =
-            reading.map_err(|_| Error::internal())?.map_err(Error::bad_request)?;
-        let mut after = self.make_parts(&before.api, &described, &mut report).await;
+        reading.map_err(|_| Error::internal())?.map_err(Error::bad_request)
+    }
+
+    /// Checks what the document's parts and the kept ones must fulfill together. Returns the condition
+    /// that their VPC links exist.
+    fn check_merged(&self, after: &Snapshot, report: &mut Report) -> Edit {
+        if let Err(error) = after.api.cors.as_ref().map_or(Ok(()), cors::check) {
+            report.refuse("Unable to configure the API", error);
+        }
+        if let Err(error) = parts::check_counts(after) {
+            report.refuse("the document", error);
+        }
         let links = after.integrations.iter().filter_map(|found| {
             let link =
                 self.read(|documents| rely_on_link(documents, &after.api, &found.integration));
             link.map_err(|error| report.refuse("Unable to create integration", error)).ok()
         });
-        let links: Edit = links.collect();
-        let fail_on_warnings = v1.is_set("failOnWarnings");
-        let mut warnings = report.accept(fail_on_warnings).map_err(Error::bad_request)?;
-        tagging::check_upgraded(&self.control.catalog, &after.api.tags, &before.api.tags).await?;
-        let mut integrations = after.integrations.iter().map(|found| &found.integration);
-        if let Some(streamed) =
-            integrations.find(|it| it.transfer_mode == Some(TransferMode::Stream))
-        {
-            self.check_streaming(streamed, None).await?;
-        }
-        ids::keep(before, &mut after);
-        let annotations = described.annotations.take().map(|read| bound(read, &after));
-        let annotations = annotations.filter(annotations::fits).unwrap_or_else(|| {
-            warnings.push(format!("the document: {}", annotations::TOO_LARGE));
-            Annotations::default()
-        });
-        let key = keys::api_annotations(api);
-        let previous = self.control.catalog.read(|documents| Previous::pick(documents, key));
-        let difference = Difference::between(before, &after, unchanged);
-        let changes_api = !difference.changes.is_empty();
-        let Difference { edit, changes } =
-            difference.with_annotations(previous.change(|_| annotations)?, &after.api.name);
-        let (status, members) = if v1.is_dry_run() {
-            (200, Members::new().set("name", after.api.name.as_str()).set("changes", changes))
-        } else {
-            if !changes.is_empty() {
-                self.commit(edit.and(links)).await?;
-                match changes_api {
-                    true => self.deploy_by_itself(api).await?,
-                    false => self.refresh_annotations(api).await,
-                }
-            }
-            (201, self.api_members(&after.api))
-        };
-        let members = members.unless_empty("importInfo", report.information());
-        Ok(Answer::json(status, members.unless_empty("warnings", warnings)))
+        links.collect()
     }
 }
 

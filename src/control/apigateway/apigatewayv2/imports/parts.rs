@@ -13,6 +13,7 @@ use crate::openapi::import::http::{DescribedIntegration, DescribedRoute, HttpDes
 use turnpike_control::system_tags;
 use turnpike_control::wire::{Error, Input};
 use turnpike_model::http::{Api, Authorizer, Route, Snapshot, SnapshotIntegration, SnapshotRoute};
+use turnpike_model::tags::Tag;
 
 /// An API without parts.
 pub(super) fn none(api: Api) -> Snapshot {
@@ -36,6 +37,10 @@ impl Target<'_> {
         let mut made = none(Api { cors: None, ..before.clone() });
         // An export from AWS has the system tags of the stack that created its API.
         made.api.tags.extend(system_tags::split(&described.tags).1);
+        // The document's parts may need the features that its tags enable.
+        let names =
+            described.tags.keys().filter_map(|key| Tag::named(key).filter(|it| it.name == key));
+        names.for_each(|tag| made.api.active_tags.insert(tag.name));
         let settings = Target { body: &input(&described.api), ..*self }.apply_to_api(&mut made.api);
         if let Err(error) = settings {
             report.refuse("Unable to configure the API", error);
@@ -129,13 +134,38 @@ fn add_route(
 
 fn check_numbers(described: &HttpDescription) -> Result<(), String> {
     let responses = described.integrations.values().map(|it| it.responses.len()).max();
-    for (what, count, most) in [
-        ("routes", described.routes.len(), routes::MAX_ROUTES),
-        ("integrations", described.integrations.len(), integrations::MAX_INTEGRATIONS),
-        ("authorizers", described.authorizers.len(), authorizers::MAX_AUTHORIZERS),
-        ("models", described.models.len(), models::MAX_MODELS),
-        ("responses per integration", responses.unwrap_or(0), MAX_RESPONSES),
-    ] {
+    let HttpDescription { routes, integrations, authorizers, models, .. } = described;
+    check_limits([
+        routes.len(),
+        integrations.len(),
+        authorizers.len(),
+        models.len(),
+        responses.unwrap_or(0),
+    ])
+}
+
+/// Checks the numbers of an API's parts, which may include kept ones.
+pub(super) fn check_counts(api: &Snapshot) -> Result<(), String> {
+    let responses = api.integrations.iter().map(|it| it.responses.len()).max();
+    let Snapshot { routes, integrations, authorizers, models, .. } = api;
+    check_limits([
+        routes.len(),
+        integrations.len(),
+        authorizers.len(),
+        models.len(),
+        responses.unwrap_or(0),
+    ])
+}
+
+fn check_limits(counts: [usize; 5]) -> Result<(), String> {
+    let limits = [
+        ("routes", routes::MAX_ROUTES),
+        ("integrations", integrations::MAX_INTEGRATIONS),
+        ("authorizers", authorizers::MAX_AUTHORIZERS),
+        ("models", models::MAX_MODELS),
+        ("responses per integration", MAX_RESPONSES),
+    ];
+    for ((what, most), count) in limits.into_iter().zip(counts) {
         if count > most {
             return Err(format!(
                 "An API may have at most {most} {what}, but the document has {count}"

@@ -20,7 +20,7 @@ pub(crate) use operations::concrete;
 pub(crate) use schemas::{COMPONENTS, Converter};
 pub(crate) use security::{KEY_HEADER, is_gateway_key};
 pub(crate) use storage::{
-    Previous, TOO_LARGE, bind, fits, merged, model_fingerprint, part_fingerprint,
+    AnnotationsChange, Previous, TOO_LARGE, bind, fits, merged, model_fingerprint, part_fingerprint,
 };
 use turnpike_model::annotations::{AnnotatedOperation, Annotations};
 use turnpike_model::json::{items, text};

@@ -1,10 +1,10 @@
 //! Ties annotations to the methods and models of an API, and stores them.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 
 use aws_lc_rs::digest::{SHA256, digest};
 
-use turnpike_catalog::{Documents, Edit, EncodedDocument, Error, Key, Stored};
+use turnpike_catalog::{Catalog, Edit, Error, Key, Stored};
 use turnpike_model::annotations::{Annotations, Declarations};
 use turnpike_model::id::ApiId;
 use turnpike_model::rest::{Location, Model, Verb};
@@ -18,33 +18,55 @@ pub(crate) const TOO_LARGE: &str = "its types and examples exceed 8 MiB, so the 
 /// The annotations that an API has before a change.
 pub(crate) struct Previous {
     key: Key<Annotations>,
-    found: Option<EncodedDocument<Annotations>>,
+    /// The revision of the stored document, if there is one.
+    revision: Option<u64>,
+    value: Annotations,
+}
+
+/// A change of an API's annotations.
+#[derive(Default)]
+pub(crate) struct AnnotationsChange {
+    /// Stores the new annotations. `None` if they stay the same.
+    pub(crate) edit: Option<Edit>,
+    /// Whether the API reference changes.
+    pub(crate) is_visible: bool,
 }
 
 impl Previous {
     /// The annotations of an API that does not exist yet.
     pub(crate) fn none(key: Key<Annotations>) -> Self {
-        Self { key, found: None }
+        Self { key, revision: None, value: Annotations::default() }
     }
 
-    /// Takes the document without decoding it, because the catalog is locked.
-    pub(crate) fn pick(documents: &Documents<'_>, key: Key<Annotations>) -> Self {
-        Self { found: documents.pick(&key), key }
-    }
-
-    /// Stores the result of `change`. Returns `None` if the annotations stay the same.
-    pub(crate) fn change(
-        &self,
-        change: impl FnOnce(&Annotations) -> Annotations,
-    ) -> Result<Option<Edit>, Error> {
-        let Some(found) = &self.found else {
-            let after = change(&Annotations::default());
-            let is_empty = after == Annotations::default();
-            return Ok((!is_empty).then(|| Edit::new().create(&self.key, &after)));
+    /// Reads the annotations. They are decoded outside the catalog's lock.
+    pub(crate) fn read(catalog: &Catalog, key: Key<Annotations>) -> Result<Self, Error> {
+        let Some(found) = catalog.read(|documents| documents.pick(&key)) else {
+            return Ok(Self::none(key));
         };
-        let before = Stored { revision: found.revision(), value: found.read()? };
-        let after = change(&before.value);
-        Ok((after != before.value).then(|| Edit::new().update(&self.key, &before, &after)))
+        Ok(Self { key, revision: Some(found.revision()), value: found.read()? })
+    }
+
+    /// The annotations, which are empty if the API has none.
+    pub(crate) fn value(&self) -> &Annotations {
+        &self.value
+    }
+
+    /// Replaces the annotations, and records what the documents have `declared`.
+    pub(crate) fn replace(
+        self,
+        mut after: Annotations,
+        declared: BTreeSet<String>,
+    ) -> AnnotationsChange {
+        let Self { key, revision, value: before } = self;
+        let misspellings = std::mem::replace(&mut after.misspellings, before.misspellings.clone());
+        after.declared.clone_from(&before.declared);
+        let is_visible = after != before;
+        (after.declared, after.misspellings) = (declared, misspellings);
+        let edit = (after != before).then(|| match revision {
+            Some(revision) => Edit::new().update(&key, &Stored { revision, value: before }, &after),
+            None => Edit::new().create(&key, &after),
+        });
+        AnnotationsChange { edit, is_visible }
     }
 }
 
@@ -79,6 +101,7 @@ pub(crate) fn merged(mut old: Annotations, new: Annotations) -> Annotations {
     old.security_schemes.extend(new.security_schemes);
     old.models.extend(new.models);
     old.imported_parts.extend(new.imported_parts);
+    old.misspellings = new.misspellings;
     old
 }
 

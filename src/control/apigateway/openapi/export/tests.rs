@@ -32,6 +32,7 @@ fn api() -> RestApi {
         name: "Pets: a shop".to_owned(),
         description: Some("Sells \"pets\",\nbuys none.".to_owned()),
         version: None,
+        active_tags: Default::default(),
         created: MADE,
         api_key_source: ApiKeySource::Authorizer,
         binary_media_types: vec!["image/*".to_owned()],

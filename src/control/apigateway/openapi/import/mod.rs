@@ -7,6 +7,7 @@ mod documentation;
 pub(crate) mod http;
 mod integrations;
 mod methods;
+mod misspellings;
 mod node;
 mod parameters;
 mod paths;
@@ -14,6 +15,7 @@ mod problems;
 mod references;
 mod root;
 mod schemas;
+mod stated;
 mod text;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,6 +29,7 @@ pub(crate) use paths::MAX_PATHS;
 pub(crate) use problems::Report;
 pub(crate) use schemas::DROPPED;
 use serde_json::Value;
+pub(crate) use stated::{Stated, StatedMember, is_declared_open};
 use turnpike_model::annotations::Annotations;
 use turnpike_model::id::ApiId;
 use turnpike_model::rest::{
@@ -74,6 +77,8 @@ pub(crate) struct Options {
     pub(crate) models: BTreeSet<String>,
     /// Whether harmless faults that AWS rejects are accepted.
     pub(crate) is_lenient: bool,
+    /// Whether `turnpike import` has sent the document.
+    pub(crate) is_from_command: bool,
 }
 
 impl Options {
@@ -88,6 +93,7 @@ impl Options {
             annotate: false,
             models: BTreeSet::new(),
             is_lenient: false,
+            is_from_command: false,
         }
     }
 }
@@ -135,6 +141,10 @@ pub(crate) struct Description {
     pub(crate) documentation: IndexMap<Location, String>,
     /// The details for the API reference; `None` if they were not requested or are too large.
     pub(crate) annotations: Option<Annotations>,
+    /// The defaults that the document spells out, if `turnpike import` has sent it.
+    pub(crate) stated: Stated,
+    /// The methods in `paths` that are not of the document: the import keeps them unchanged.
+    pub(crate) kept_methods: BTreeSet<(String, Verb)>,
 }
 
 /// A document while it is read.
@@ -220,9 +230,12 @@ impl<'a> Reader<'a> {
         })
     }
 
-    fn annotations(&self) -> Option<Annotations> {
+    /// Reads the annotations, and reports misspelled names.
+    fn annotations(&mut self) -> Option<Annotations> {
+        let misspellings = self.report_misspellings();
         let is_wanted = self.options.annotate && work::check().is_ok();
-        is_wanted.then(|| annotations::read(self.root.value, &self.imported)).flatten()
+        let read = is_wanted.then(|| annotations::read(self.root.value, &self.imported))??;
+        Some(Annotations { misspellings, ..read })
     }
 
     /// Notes an operation for the annotations.
@@ -239,6 +252,7 @@ impl<'a> Reader<'a> {
         self.read_referred_models();
         self.check_models();
         self.description.annotations = self.annotations();
+        self.description.stated = self.stated();
         if self.options.documentation {
             self.read_documentation();
         } else {

@@ -8,6 +8,7 @@ use turnpike_model::rest::LocationType;
 fn options() -> Options {
     Options {
         is_lenient: false,
+        is_from_command: false,
         api: ApiId::new("abcdefghij"),
         region: "cn-north-1".to_owned(),
         account: "123456789012".to_owned(),

@@ -171,7 +171,7 @@ fn preview_deployment(call: &Call, found: &Value) -> Markup {
     html! {
         @if found["startsRollout"] == true {
             p.note.warn {
-                "The tag " code { "canary-rollout" } " starts a rollout for every deployment of this \
+                "The tag " code { "turnpike:canary-rollout" } " starts a rollout for every deployment of this \
                  stage, even if you choose “All traffic at once”."
             }
         }
@@ -195,7 +195,7 @@ fn preview(_: &Call, found: &Value) -> Markup {
             p.note.warn { "This stage deploys every change automatically." }
         }
         @if let Some(canary) = found["canaryDeploymentId"].as_str() {
-            p.note.warn { "This stage already has a canary with deployment " code { (canary) } "." }
+            p.note.warn { "This stage already has a canary with deployment " code { (canary) } ". If a rollout has started it, a deployment of all traffic ends the rollout." }
         }
         (differences(found, "No changes. The stage already serves this configuration."))
     }

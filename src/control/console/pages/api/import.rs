@@ -2,6 +2,7 @@
 //! named after its flags. The form shows the changes before it makes them.
 
 use super::Api;
+use super::undeployed::differences;
 use crate::host::IMPORT_PATH;
 use crate::pages::prelude::*;
 
@@ -11,8 +12,10 @@ const MORE: &str = "More options";
 pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let api = Api::of(visit).await?;
     let mut page = api.page("Import");
-    let modes = "merge=Merge into the existing API|overwrite=Overwrite the existing API";
-    let mut fields = Vec::from_iter(api.is_rest().then(|| Choice.of("mode", "Mode").among(modes)));
+    let update =
+        "update=Replace what earlier imports declared|overwrite=Overwrite the existing API";
+    let merge = if api.is_rest() { "merge=Merge into the existing API|" } else { "" };
+    let mut fields = vec![Choice.of("mode", "Mode").among(&format!("{merge}{update}"))];
     fields.push(
         Flag.of("allow-unprotected", "Allow the removal of keys and authorizers").folded(MORE),
     );
@@ -49,6 +52,8 @@ fn form(id: &str, title: &str, is_rest: bool, own: Vec<Field>) -> Form {
         Line.of("backend", "Backend URL").hint("Operations without an integration are sent there."),
         Line.of("stage", "Stage").hint("If set, the API is deployed to this stage."),
         Line.of("quota", "Quota").hint("Such as 1000/day. Creates a usage plan and an API key."),
+        Line.of("cors", "CORS origins")
+            .hint("The web pages that may call the API, such as https://app.example.com."),
         Flag.of("require-api-key", "Require an API key"),
         Flag.of("validate", "Validate requests"),
     ];
@@ -87,12 +92,20 @@ fn changes(call: &Call, answer: &Value) -> Markup {
         @if unproxied > 0 {
             p.note.warn { "Methods without an integration: " (unproxied) ". Enter a backend URL to proxy them." }
         }
+        @if call.input["api"].is_string() && !answer.list("differences").is_empty() {
+            (differences(answer, ""))
+        }
+        @if !answer.list("undeployed").is_empty() {
+            p { "The deployment also has these earlier changes:" }
+            (differences(&json!({"differences": answer["undeployed"]}), ""))
+        }
         @if all.is_empty() { p { "No changes. The API already matches the document." } }
         ul.steps {
             @for change in all { li {
                 (view::badge(change.str("change"))) " " (change.str("kind")) " "
                 code { (short(change.str("name"))) }
             } }
+            @for kept in answer.list("keeps") { li { (view::badge("kept")) " " (text::clipped(kept.str(""), 400)) } }
             @for repair in answer.list("repairs") { li {
                 (view::badge("adapted")) " " code { (short(repair.str("place"))) } " "
                 (repair.str("change"))

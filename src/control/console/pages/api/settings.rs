@@ -38,7 +38,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     ]));
     page.settings("Details", edit.fields(common).fields(own).editing(&api.shown));
     add_behavior(visit, &mut page).await;
-    tags::add(&mut page, "/{apis}/{api}", &api.shown);
+    tags::add(&mut page, "/{apis}/{api}", api.tag_holders().0, &api.shown);
     let delete = Form::delete("API", api.shown.str("name"), &api.operation("DeleteApi DELETE ~"));
     page.action(
         delete

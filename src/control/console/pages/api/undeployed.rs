@@ -98,7 +98,9 @@ pub(in crate::pages) fn items(count: u64) -> String {
 
 /// The differences of a comparison, grouped by item, or `advice` if there are none.
 pub(in crate::pages) fn differences(found: &Value, advice: &str) -> Markup {
-    let all = found.list("differences").chunk_by(|one, other| one["of"] == other["of"]);
+    let all = found.list("differences").chunk_by(|one, other| {
+        one["of"] == other["of"] && one["opensAccess"] == other["opensAccess"]
+    });
     let all: Vec<_> = all.collect();
     html! {
         @if all.is_empty() { (view::empty(advice)) } @else {
@@ -112,7 +114,10 @@ pub(in crate::pages) fn differences(found: &Value, advice: &str) -> Markup {
 
 fn of_item(differences: &[Value]) -> Markup {
     let first = &differences[0];
-    let name = html! { code { (short(first.str("of"))) } };
+    let name = html! {
+        code { (short(first.str("of"))) }
+        @if first["opensAccess"] == true { " " span.badge.warn { "may let someone in" } }
+    };
     if first.str("member").is_empty() {
         let change = if first["before"].is_null() { "added" } else { "removed" };
         return html! { details { summary { (view::badge(change)) " " (name) } (values(first)) } };

@@ -55,7 +55,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
         page.card("Cache", vec![cache, flush.confirm(name)], facts);
     }
     page.settings("Access log", access_log(&api, &stage));
-    tags::add(&mut page, BASE, &stage);
+    tags::add(&mut page, BASE, api.tag_holders().1, &stage);
     Ok(page)
 }
 

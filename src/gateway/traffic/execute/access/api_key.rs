@@ -7,6 +7,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use crate::authorizer::Permission;
+use crate::execute::cors;
 use crate::execute::state::{Admitted, Keyed, Outcome};
 use crate::message::{Head, Refusal};
 use crate::stage::{CompiledMethod, CompiledStage};
@@ -44,6 +45,10 @@ pub(crate) fn identify(
         if let Some(log) = outcome.log() {
             log.write(&AccessLine::NoKeyWanted { key: value, target: &target });
         }
+        return Ok(Keyed { admitted, key: None });
+    }
+    if value.is_empty() && cors::needs_no_key(routed, outcome.context()) {
+        outcome.decided("API key", |_| "not required for a preflight request".to_owned());
         return Ok(Keyed { admitted, key: None });
     }
     // An empty key needs no look-up.

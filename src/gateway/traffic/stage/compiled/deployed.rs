@@ -5,10 +5,12 @@ use std::sync::Arc;
 
 use super::authorizer::CompiledAuthorizer;
 use super::binary::BinaryTypes;
+use super::cors::CompiledCors;
 use super::gateway_responses::GatewayResponses;
 use super::guards::Guards;
 use super::http_api::HttpApi;
 use super::method::{CompiledMethod, Models, Shared, StageSettings};
+use super::preflights::OpenPreflights;
 use super::resource_policy::CompiledPolicy;
 use super::routes::Routes;
 use crate::stage::router::Router;
@@ -21,6 +23,7 @@ use turnpike_model::rest::{
     ApiKeySource, AuthorizationType, EndpointType, Method, Snapshot, SnapshotResource, Strings,
     Verb,
 };
+use turnpike_model::tags::{CORS_TAG, Tagged};
 
 /// The selection expression of APIs that take callers' API keys from the authorizer's answer.
 const KEY_OF_AUTHORIZER: &str = "$context.authorizer.usageIdentifierKey";
@@ -58,6 +61,10 @@ pub struct Deployed {
     pub minimum_compression: Option<u32>,
     /// Customized responses for refusals.
     pub gateway_responses: GatewayResponses,
+    /// What browsers are told, unless that is left to the integrations.
+    pub cors: Option<CompiledCors>,
+    /// The methods whose preflight requests need no API key, if the API's tag opens them.
+    pub(crate) open_preflights: Option<OpenPreflights>,
     /// Number of methods or routes.
     pub size: usize,
     /// The methods of a REST API.
@@ -115,6 +122,10 @@ impl Deployed {
             binary: BinaryTypes::new(&snapshot.api.binary_media_types),
             minimum_compression: snapshot.api.minimum_compression_size,
             gateway_responses: GatewayResponses::new(&snapshot.gateway_responses, variables),
+            cors: snapshot.api.tag(CORS_TAG).and_then(|origins| {
+                CompiledCors::new(&http::Cors::for_origins(origins.split_whitespace()))
+            }),
+            open_preflights: OpenPreflights::of_methods(snapshot),
             size: shared.size,
             router,
             guards: Guards::new(&all, MethodGuard::of_methods(snapshot, variables)),
@@ -180,6 +191,8 @@ impl Deployed {
             binary: BinaryTypes::default(),
             minimum_compression: None,
             gateway_responses: GatewayResponses::default(),
+            cors: snapshot.api.cors.as_ref().and_then(CompiledCors::new),
+            open_preflights: OpenPreflights::of_routes(snapshot),
             size: snapshot.routes.len(),
             router: Router::default(),
             guards: Guards::default(),

@@ -6,6 +6,7 @@ mod binary;
 mod call;
 mod canary;
 mod carried_over;
+mod cors;
 mod deployed;
 mod gateway_responses;
 mod guards;
@@ -17,6 +18,7 @@ mod lambda;
 mod method;
 mod monitoring;
 mod permission_caches;
+mod preflights;
 mod resource_policy;
 mod response_variables;
 mod review;
@@ -49,6 +51,7 @@ use turnpike_model::rest::{
     self, Canary, Method, Snapshot, SnapshotResource, Stage, Strings, USAGE_IDENTIFIER_TAG,
     UsageIdentifier,
 };
+use turnpike_model::tags;
 use turnpike_observe::access_log::{AccessLog, needs_details};
 
 pub use authorizer::{CompiledAuthorizer, PermissionCache};
@@ -56,9 +59,10 @@ pub use binary::BinaryTypes;
 pub use call::{CompiledCall, CompiledResponse, Mapped, Selector, Unmappable};
 pub use canary::{CompiledCanary, KEY_HEADER};
 pub(super) use carried_over::CarriedOver;
+pub use cors::CompiledCors;
 pub use deployed::Deployed;
 pub use gateway_responses::{CompiledGatewayResponse, GatewayResponses};
-pub use http_api::{CompiledCors, HttpApi};
+pub use http_api::HttpApi;
 pub use http_route::{HttpRoute, HttpTarget, Mappings, Payload, TargetKind};
 pub use integration::{CompiledHttp, CompiledIntegration, CompiledMock, Host};
 pub use lambda::CompiledLambda;
@@ -142,6 +146,7 @@ struct Common<'a> {
     monitoring: &'a Monitoring,
     access_log: Option<&'a rest::AccessLog>,
     canary: Option<&'a Canary>,
+    /// The tags that act, by their keys.
     tags: &'a Strings,
 }
 
@@ -163,7 +168,7 @@ impl CompiledStage {
             monitoring: &Monitoring::of_methods(api, stage),
             access_log: stage.access_log.as_ref(),
             canary: stage.canary.as_ref(),
-            tags: &stage.tags,
+            tags: &tags::acting(stage),
         };
         Self::compile(sources, &common, compile_methods, carried_over)
     }
@@ -190,7 +195,7 @@ impl CompiledStage {
             monitoring: &Monitoring::of_routes(api, stage),
             access_log: stage.access_log.as_ref(),
             canary: stage.canary.as_ref(),
-            tags: &stage.tags,
+            tags: &tags::acting(stage),
         };
         Self::compile(sources, &common, compile_routes, carried_over)
     }

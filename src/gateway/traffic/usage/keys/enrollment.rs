@@ -13,6 +13,7 @@ use crate::usage::rates::waiters::Waiter;
 use turnpike_catalog::{Catalog, Documents, Edit, Error, JoinError, Key, Stored, keys};
 use turnpike_model::id::{ApiId, ApiKeyId, StageName, UsagePlanId};
 use turnpike_model::rest::{ApiKey, HolderValue, UsagePlan, holder_limit};
+use turnpike_model::tags;
 
 /// Maximum number of requests that wait for an enrollment on one worker.
 const MAX_WAITING: usize = 1000;
@@ -154,7 +155,7 @@ fn open_plan(
     let mut open: Option<(Stored<UsagePlan>, u64)> = None;
     for id in documents.list(&keys::plans_of_stage(holder.api, holder.stage))? {
         let Some(plan) = documents.get(&keys::usage_plan(&id.value))? else { continue };
-        let Ok(Some(limit)) = holder_limit(&plan.value.tags) else { continue };
+        let Ok(Some(limit)) = holder_limit(&tags::acting(&plan.value)) else { continue };
         if let Some((other, _)) = open.replace((plan, limit)) {
             return Err(NotEnrolled::Ambiguous(other.value.id, id.value));
         }

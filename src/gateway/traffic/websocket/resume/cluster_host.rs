@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 use turnpike_cluster::{Cluster, Message, NodeId};
+use turnpike_model::tags::acting;
 
 use super::host::{Host, Readiness, Request, Response};
 use super::operation::{Ending, Process};
@@ -300,7 +301,9 @@ impl Host for ClusterHost {
                 return false;
             }
             let key = keys::api_stage(&ApiId::new(&*stage.api), &StageName::new(&*stage.stage));
-            self.catalog.get(&key).is_ok_and(|it| it.is_none_or(|it| !is_resumable(&it.value.tags)))
+            self.catalog
+                .get(&key)
+                .is_ok_and(|it| it.is_none_or(|it| !is_resumable(&acting(&it.value))))
         })
     }
 

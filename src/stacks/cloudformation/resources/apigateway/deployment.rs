@@ -5,7 +5,9 @@
 
 use serde_json::{Value, json};
 
-use super::entity::{Entity, Key, Kind, Update, is_undone, only, path_of, take};
+use super::entity::{
+    Entity, Key, Kind, Update, is_undone, leave_later_changes, only, path_of, take,
+};
 use super::stage::{SETTINGS, Stage};
 use crate::client::{Request, segment};
 use crate::handler::Step;
@@ -132,5 +134,7 @@ async fn leave_stage(step: &Step<'_>) -> Result<(), Error> {
     if !has_deployment(step, &before["canarySettings"]).await? {
         take(&mut before, "canarySettings");
     }
-    if_found(change_stage(step, &own, &only(&before, &own)).await).map(drop)
+    let mut before = only(&before, &own);
+    leave_later_changes(step, &now, &mut own, &mut before);
+    if_found(change_stage(step, &own, &before).await).map(drop)
 }

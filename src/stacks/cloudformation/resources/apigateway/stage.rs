@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::entity::{Entity, Key, Kind, Patch, Update, take};
+use super::entity::{Entity, Key, Kind, Patch, Update, take, update_stage};
 use crate::handler::Step;
 use crate::template::{items, members};
 use turnpike_control::wire::Error;
@@ -55,6 +55,10 @@ impl Entity for Stage {
         Self::KIND
             .apply(step, &Self::KIND.place(step), &Value::Null, &Value::from_iter(later))
             .await
+    }
+
+    async fn change(step: &Step<'_>, old: &Value) -> Result<(), Error> {
+        update_stage(Self::KIND, step, old).await
     }
 }
 

@@ -2,7 +2,9 @@
 
 use serde_json::Value;
 
-use crate::resources::apigateway::entity::{Entity, Key, Kind, Merge, Update, take};
+use crate::handler::Step;
+use crate::resources::apigateway::entity::{Entity, Key, Kind, Merge, Update, take, update_stage};
+use turnpike_control::wire::Error;
 
 pub(super) struct Stage;
 
@@ -26,6 +28,10 @@ impl Entity for Stage {
         }),
         ..Kind::PART
     };
+
+    async fn change(step: &Step<'_>, old: &Value) -> Result<(), Error> {
+        update_stage(Self::KIND, step, old).await
+    }
 }
 
 /// Templates name a deployment also for a stage that chooses its own.

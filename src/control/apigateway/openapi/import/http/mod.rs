@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use indexmap::IndexMap;
 use serde_json::{Map, Value, json};
 
-use super::{Dialect, INVALID, Node, Options, Reader, Report, parse};
+use super::{Dialect, INVALID, Node, Options, Reader, Report, Stated, parse};
 use crate::openapi::extensions::{
     API_KEY_SOURCE, CORS, ENDPOINT_CONFIGURATION, IMPORT_EXPORT_VERSION, PREFIX, TAG_VALUE,
 };
@@ -20,6 +20,7 @@ use turnpike_control::wire::Members;
 use turnpike_model::annotations::Annotations;
 use turnpike_model::http::{FEATURES_TAG, KEY_FROM_AUTHORIZER, KEY_FROM_HEADER, RestFeature};
 use turnpike_model::rest::Strings;
+use turnpike_model::tags::{ActiveTags, acting};
 use turnpike_model::work;
 
 /// An HTTP API as a document describes it.
@@ -39,6 +40,8 @@ pub(crate) struct HttpDescription {
     pub(crate) models: BTreeMap<String, Value>,
     /// The details for the API reference; `None` if they were not requested or are too large.
     pub(crate) annotations: Option<Annotations>,
+    /// The defaults that the document spells out, if `turnpike import` has sent it.
+    pub(crate) stated: Stated,
 }
 
 /// A route.
@@ -65,8 +68,9 @@ pub(crate) struct DescribedIntegration {
 struct HttpReader<'a> {
     /// Reads what REST APIs have too.
     common: Reader<'a>,
-    /// The API's tags after the import.
+    /// The API's tags. Once the document's have been read, only those that act.
     tags: Strings,
+    active: ActiveTags,
     described: HttpDescription,
 }
 
@@ -75,7 +79,7 @@ struct HttpReader<'a> {
 pub(crate) fn read(
     text: &str,
     options: &Options,
-    tags: Strings,
+    (tags, active): (Strings, ActiveTags),
 ) -> Result<(HttpDescription, Report), String> {
     let document = parse(text.as_bytes(), options)?;
     let common = Reader::new(&document, options)?;
@@ -84,7 +88,7 @@ pub(crate) fn read(
             "{INVALID}\n\tthe document is Swagger 2.0, but HTTP APIs require OpenAPI 3.0"
         ));
     }
-    let mut reader = HttpReader { common, tags, described: HttpDescription::default() };
+    let mut reader = HttpReader { common, tags, active, described: HttpDescription::default() };
     reader.read_tags();
     reader.read_settings();
     reader.read_authorizers();
@@ -92,6 +96,7 @@ pub(crate) fn read(
     reader.read_shared_integrations();
     reader.read_models();
     reader.described.annotations = reader.common.annotations();
+    reader.described.stated = reader.common.stated();
     work::check().map_err(|exhausted| exhausted.to_string())?;
     Ok((reader.described, reader.common.report))
 }
@@ -110,6 +115,8 @@ impl HttpReader<'_> {
             self.described.tags.extend(read);
         }
         self.tags.extend(self.described.tags.clone());
+        self.described.tags.keys().for_each(|name| self.active.insert(name));
+        self.tags = acting(&(&self.tags, &self.active));
     }
 
     fn read_settings(&mut self) {

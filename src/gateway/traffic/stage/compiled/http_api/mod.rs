@@ -1,8 +1,6 @@
 //! The routes of an HTTP API, compiled. Each is a method, so that it goes through the same phases as
 //! a request to a REST API.
 
-mod cors;
-
 use std::collections::HashMap;
 use std::sync::Arc;
 
@@ -19,13 +17,9 @@ use turnpike_model::http::{Route, RouteKey, Snapshot, SnapshotRoute};
 use turnpike_model::id::ResourceId;
 use turnpike_model::rest::{PathPart, Strings, Verb};
 
-pub use cors::CompiledCors;
-
 /// The routes of a deployment, in the order of their precedence.
 #[derive(Default)]
 pub struct HttpApi {
-    /// What browsers are told, unless that is left to the integrations.
-    pub cors: Option<CompiledCors>,
     full: Router<Arc<CompiledMethod>>,
     greedy: Router<Arc<CompiledMethod>>,
     default: Option<Arc<CompiledMethod>>,
@@ -39,8 +33,7 @@ impl HttpApi {
         shared: &mut Shared<'_>,
         mut staged: impl FnMut(&Route, Option<&CompiledAuthorizer>) -> StageSettings,
     ) -> (Self, Guards) {
-        let cors = snapshot.api.cors.as_ref().and_then(CompiledCors::new);
-        let (mut api, mut all) = (Self { cors, ..Self::default() }, Vec::new());
+        let (mut api, mut all) = (Self::default(), Vec::new());
         let integrations = snapshot.integrations.iter().map(|known| &known.integration);
         let targets: HashMap<_, _> = integrations
             .map(|known| (&known.id, Arc::new(HttpTarget::new(known, variables))))

@@ -3,6 +3,7 @@
 
 mod calls;
 mod kind;
+mod later_changes;
 mod merge;
 mod names;
 mod patch;
@@ -20,6 +21,7 @@ use turnpike_model::id::ApiId;
 
 pub(crate) use calls::{call_once, document, find, is_undone, path_of};
 pub(crate) use kind::{Key, Kind, Update};
+pub(crate) use later_changes::{leave_later_changes, update_stage};
 pub(crate) use merge::Merge;
 pub(crate) use names::{only, take};
 pub(crate) use patch::Patch;

@@ -1,4 +1,4 @@
-//! The CORS configuration of an HTTP API, compiled (docs/internals/aws/http-apis.md#cors).
+//! The CORS configuration of an API, compiled (docs/internals/aws/http-apis.md#cors).
 
 use http::Method;
 

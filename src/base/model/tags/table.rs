@@ -1,0 +1,338 @@
+//! The table of Turnpike's own tags. `docs/tags.md` is generated from it.
+//!
+//! A name that a release adds is [`Naming::New`].
+
+use super::Naming::{Established, New, Renamed};
+use super::TagHolder::{
+    ApiKey, HttpApi, HttpStage, Pool, Portal, Product, RestApi, RestStage, UsagePlan, WebSocketApi,
+    WebSocketStage,
+};
+use super::TagValues::{AnyOf, Cache, Claims, Integer, Mark, OneOf, Origins, Plan, Text};
+use super::{Tag, TagHolder, TagValues};
+use crate::connection::{PASSTHROUGH_TAG, RESUME_TAG, STREAM_LIFETIME_TAG};
+use crate::http::{CACHE_TAG, FEATURES_TAG, RestFeature, TRANSFER_MODE_TAG};
+use crate::portal::{TLS_AT_PROXY, TLS_TAG};
+use crate::portal_site::{ADDRESS_TAG, STAGE_TAG};
+use crate::readings::{LITERAL, PATHS_TAG};
+use crate::rest::behavior::{BEHAVIOR_TAG, BehaviorVersion};
+use crate::rest::{
+    MAX_HOLDERS, RATE_LIMIT_HEADERS_TAG, ROLLOUT_TAG, STICKY_TAG, Sticky, TOKEN_HOLDERS_TAG,
+    TransferMode, USAGE_IDENTIFIER_TAG,
+};
+use crate::sampling::TRACING_TAG;
+
+/// The tag of a usage plan that chooses between exact limits and availability.
+pub const AVAILABILITY_TAG: &str = "availability";
+/// The value of [`AVAILABILITY_TAG`] that prefers availability.
+pub const PREFER_SERVING: &str = "prefer-serving";
+/// The tag of a REST API that lists the origins whose pages may call it.
+pub const CORS_TAG: &str = "turnpike:cors";
+/// The tag of an API that says whether browsers' preflight requests need an API key.
+pub const PREFLIGHTS_TAG: &str = "turnpike:preflights";
+/// The value of [`PREFLIGHTS_TAG`] with which they need none.
+pub const PREFLIGHTS_OPEN: &str = "open";
+
+const STAGES: &[TagHolder] = &[RestStage, HttpStage, WebSocketStage];
+const SWITCH: Tag = Tag { values: OneOf(&["on", "off"]), expected: "on or off", ..MARK };
+const POOL: Tag = Tag { holders: &[Pool], section: "backends.md", ..MARK };
+const MARK: Tag = Tag {
+    name: "",
+    naming: Established,
+    label: "",
+    holders: &[],
+    values: Mark,
+    expected: "set by Turnpike",
+    tolerates_invalid: false,
+    purpose: "",
+    section: "",
+};
+
+/// All of Turnpike's tags.
+pub static TAGS: &[Tag] = &[
+    Tag {
+        name: BEHAVIOR_TAG,
+        label: "Behavior version",
+        holders: &[RestApi, HttpApi, WebSocketApi],
+        values: OneOf(BehaviorVersion::NAMES),
+        expected: "one of 0.2, 0.2+, 0.3, 0.4, 0.5",
+        purpose: "Selects the behavior of a release, from the next deployment on.",
+        section: "behavior-versions.md",
+        ..MARK
+    },
+    Tag {
+        name: CORS_TAG,
+        naming: New,
+        label: "CORS origins",
+        holders: &[RestApi],
+        values: Origins,
+        expected: "origins such as https://app.example.com, separated by spaces, or *",
+        purpose: "Lets pages of these origins call the API, from the next deployment on.",
+        section: "openapi.md#browsers",
+        ..MARK
+    },
+    Tag {
+        name: PREFLIGHTS_TAG,
+        naming: New,
+        label: "Preflight requests",
+        holders: &[RestApi, HttpApi],
+        values: OneOf(&[PREFLIGHTS_OPEN, "keyed"]),
+        expected: "open or keyed",
+        purpose: "With open, a browser's preflight request needs no API key, from the next \
+                  deployment on.",
+        section: "openapi.md#browsers",
+        ..MARK
+    },
+    Tag {
+        name: PATHS_TAG,
+        label: "Path matching",
+        holders: &[RestApi, HttpApi],
+        values: OneOf(&[LITERAL]),
+        expected: "literal. For the default, remove the tag",
+        purpose: "Matches paths only as they are spelled.",
+        section: "security.md#literal-paths",
+        ..MARK
+    },
+    Tag {
+        name: "turnpike:rest-features",
+        naming: Renamed(FEATURES_TAG),
+        label: "Features of REST APIs",
+        holders: &[HttpApi],
+        values: AnyOf(RestFeature::NAMES),
+        expected: "any of 'api-keys validation templates', separated by spaces",
+        purpose: "Enables features that HTTP APIs lack at AWS.",
+        section: "http-apis.md",
+        ..MARK
+    },
+    Tag {
+        name: TRANSFER_MODE_TAG,
+        label: "Response transfer mode",
+        holders: &[HttpApi],
+        values: OneOf(TransferMode::NAMES),
+        expected: "one of BUFFERED, STREAM",
+        purpose: "Sets the default of HTTP proxy integrations, from the next deployment on.",
+        section: "http-apis.md",
+        ..MARK
+    },
+    Tag {
+        name: STREAM_LIFETIME_TAG,
+        label: "Maximum stream duration (s)",
+        holders: &[RestApi, HttpApi, WebSocketApi, RestStage, HttpStage, WebSocketStage],
+        values: Integer(1, u32::MAX),
+        expected: "a whole number of seconds from 1 to 4294967295. For no limit, remove the tag",
+        purpose: "Ends streams, tunnels and resumable connections at this age. A stage's value \
+                  overrides its API's.",
+        section: "sockets-and-grpc.md#when-access-ends",
+        ..MARK
+    },
+    Tag {
+        name: "turnpike:canary-rollout",
+        naming: Renamed(ROLLOUT_TAG),
+        label: "Rollout plan",
+        holders: STAGES,
+        values: Plan,
+        expected: "a plan such as steps=1/5/25/50 hold=2m",
+        purpose: "Starts a rollout for every deployment.",
+        section: "canaries.md#roll-out-every-deployment",
+        ..MARK
+    },
+    Tag {
+        name: "turnpike:canary-sticky",
+        naming: Renamed(STICKY_TAG),
+        label: "Sticky canary",
+        holders: &[RestStage, HttpStage],
+        values: TagValues::Sticky,
+        expected: Sticky::VALUES,
+        purpose: "Keeps each caller on one side of a canary.",
+        section: "canaries.md#sticky-canaries",
+        ..MARK
+    },
+    Tag {
+        name: "turnpike:response-cache",
+        naming: Renamed(CACHE_TAG),
+        label: "Response cache",
+        holders: &[HttpStage],
+        values: Cache,
+        expected: "settings such as ttl=300 size=0.5 headers=x-tenant+origin",
+        purpose: "Caches responses to GET.",
+        section: "http-apis.md",
+        ..MARK
+    },
+    Tag {
+        name: "turnpike:tracing",
+        naming: Renamed(TRACING_TAG.0),
+        label: "Distributed tracing",
+        holders: &[HttpStage, WebSocketStage],
+        values: OneOf(&[TRACING_TAG.1, "off"]),
+        expected: "active or off",
+        tolerates_invalid: true,
+        purpose: "Samples requests for traces.",
+        section: "traces.md",
+    },
+    Tag {
+        name: "turnpike:usage-identifier",
+        naming: Renamed(USAGE_IDENTIFIER_TAG),
+        label: "Claims that identify a caller",
+        holders: &[RestStage, HttpStage],
+        values: Claims,
+        expected: "1 to 3 different claim names separated by spaces, such as 'tenant' or 'iss \
+                   sub'. A name has at most 128 printable ASCII characters, without '=' or '&'",
+        purpose: "Identifies callers in usage plans by their tokens.",
+        section: "authorizers.md#usage-plans-for-token-holders",
+        ..MARK
+    },
+    Tag {
+        name: "turnpike:websocket-passthrough",
+        naming: Renamed(PASSTHROUGH_TAG),
+        label: "WebSocket pass-through",
+        holders: &[RestStage, HttpStage],
+        purpose: "Passes WebSocket connections to HTTP proxy integrations.",
+        section: "sockets-and-grpc.md",
+        ..SWITCH
+    },
+    Tag {
+        name: "turnpike:websocket-resume",
+        naming: Renamed(RESUME_TAG),
+        label: "Resumable connections",
+        holders: &[WebSocketStage],
+        purpose: "Lets clients resume their connections.",
+        section: "websocket-apis.md",
+        ..SWITCH
+    },
+    Tag {
+        name: "turnpike:availability",
+        naming: Renamed(AVAILABILITY_TAG),
+        label: "Without a majority",
+        holders: &[UsagePlan],
+        values: OneOf(&[PREFER_SERVING]),
+        expected: "prefer-serving. For the default, remove the tag",
+        tolerates_invalid: true,
+        purpose: "Serves requests even if the cluster cannot keep the plan's limits exact.",
+        section: "usage-plans.md#when-nodes-fail",
+    },
+    Tag {
+        name: "turnpike:rate-limit-headers",
+        naming: Renamed(RATE_LIMIT_HEADERS_TAG),
+        label: "Rate limit headers",
+        holders: &[UsagePlan],
+        purpose: "Reports the caller's limits in responses.",
+        section: "usage-plans.md",
+        ..SWITCH
+    },
+    Tag {
+        name: "turnpike:token-holders",
+        naming: Renamed(TOKEN_HOLDERS_TAG),
+        label: "Maximum token holders",
+        holders: &[UsagePlan],
+        values: Integer(1, MAX_HOLDERS),
+        expected: "the maximum number of API keys in the usage plan, from 1 to 100000",
+        purpose: "Enrolls the holders of tokens who have no plan.",
+        section: "authorizers.md#usage-plans-for-token-holders",
+        ..MARK
+    },
+    Tag {
+        name: "turnpike:pool:retries",
+        label: "Retries",
+        values: Integer(0, 3),
+        expected: "an integer from 0 to 3",
+        purpose: "Limits how often an idempotent request is sent again.",
+        ..POOL
+    },
+    Tag {
+        name: "turnpike:pool:hedge-seconds",
+        label: "Hedging delay (s)",
+        values: Integer(0, 900),
+        expected: "an integer from 0 to 900",
+        purpose: "Also sends a safe request to another target after this silence. 0 turns that off.",
+        ..POOL
+    },
+    Tag {
+        name: "turnpike:pool:eject-failures",
+        label: "Failures before an ejection",
+        values: Integer(3, 20),
+        expected: "an integer from 3 to 20",
+        purpose: "Ejects a target after this many consecutive failures.",
+        ..POOL
+    },
+    Tag {
+        name: "turnpike:pool:eject-seconds",
+        label: "First ejection (s)",
+        values: Integer(1, 3600),
+        expected: "an integer from 1 to 3600",
+        purpose: "Sets the duration of a target's first ejection.",
+        ..POOL
+    },
+    Tag {
+        name: "turnpike:pool:max-ejected-percent",
+        label: "Maximum ejected targets (%)",
+        values: Integer(0, 100),
+        expected: "an integer from 0 to 100",
+        purpose: "Limits the share of targets that are ejected at a time.",
+        ..POOL
+    },
+    Tag {
+        name: TLS_TAG,
+        label: "TLS termination",
+        holders: &[Portal],
+        values: OneOf(&[TLS_AT_PROXY]),
+        expected: "proxy. For the default, remove the tag",
+        purpose: "Supports a load balancer that terminates TLS without reporting it.",
+        section: "portals.md#addresses",
+        ..MARK
+    },
+    Tag {
+        name: "turnpike:address",
+        naming: Renamed(ADDRESS_TAG),
+        label: "Address",
+        holders: &[Product],
+        values: Text,
+        expected: "a domain name of the stage",
+        purpose: "Chooses the address that the reference shows.",
+        section: "portals.md",
+        ..MARK
+    },
+    Tag {
+        name: STAGE_TAG,
+        holders: &[Product],
+        purpose: "Names the stage from which the product was created.",
+        section: "portals.md",
+        ..MARK
+    },
+    Tag {
+        name: "turnpike-import",
+        holders: &[UsagePlan],
+        purpose: "Names the stage for which an import created the plan.",
+        section: "openapi.md",
+        ..MARK
+    },
+    Tag {
+        name: "turnpike:portal",
+        holders: &[ApiKey],
+        purpose: "Names the portal that issued the key.",
+        section: "portals.md",
+        ..MARK
+    },
+    Tag {
+        name: "turnpike:customer",
+        holders: &[ApiKey],
+        purpose: "Names the portal's customer who owns the key.",
+        section: "portals.md",
+        ..MARK
+    },
+];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_words_of_a_row_name_its_values() {
+        for tag in TAGS {
+            let words = match tag.values {
+                OneOf(words) | AnyOf(words) => words.iter().map(ToString::to_string).collect(),
+                Integer(min, max) => vec![format!("{min} to {max}")],
+                _ => Vec::new(),
+            };
+            assert!(words.iter().all(|word| tag.expected.contains(word)), "{}", tag.name);
+        }
+    }
+}

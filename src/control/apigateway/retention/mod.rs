@@ -1,0 +1,106 @@
+//! Lets `turnpike import` keep what its document does not speak of (docs/openapi.md#update-an-api).
+//!
+//! Every import records what its document has [`Declared`]. The next one compares three things: that
+//! record, the API as it is, and the new document. Both types of API are compared as an [`Outline`].
+//! AWS's operations write the record, but never keep anything.
+
+mod declared;
+mod inheritance;
+mod keep;
+mod outline;
+mod preview;
+
+pub(crate) use declared::Declared;
+pub(crate) use keep::Keeper;
+pub(crate) use outline::{AUTHORIZER, DOCUMENTATION, MODEL, Outline, RESPONSE, VALIDATOR, to_json};
+pub(crate) use preview::Preview;
+
+use crate::own_tags;
+use turnpike_catalog::Feature;
+use turnpike_control::Control;
+use turnpike_control::tag_limits::MAX_VALUE;
+use turnpike_control::wire::{Call, Error};
+use turnpike_model::rest::Strings;
+use turnpike_model::tags::{ActiveTags, CORS_TAG, PREFLIGHTS_OPEN, PREFLIGHTS_TAG, TagHolder};
+
+/// The parameter that names a [`Keeping`].
+const KEEP: &str = "turnpike-keep";
+
+/// What an import keeps of the things that no document has declared.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Keeping {
+    /// Nothing, as at AWS.
+    Nothing,
+    /// Everything.
+    All,
+    /// Everything, but an API without a record loses its keys and authorizers, as in 0.4.0.
+    AllButUnrecordedProtection,
+}
+
+/// The parameters that only `turnpike import` adds to AWS's import operations.
+#[derive(Clone, Debug)]
+pub(crate) struct CommandParameters {
+    pub(crate) keeping: Keeping,
+    /// The origins whose pages may call the API, separated by spaces. They are not recorded, so an
+    /// import without them keeps them.
+    pub(crate) cors: Option<String>,
+    /// Whether the import may open preflight requests.
+    opens_preflights: bool,
+    /// Whether the call is a dry run, whose response has a [`Preview`].
+    pub(crate) is_previewed: bool,
+}
+
+impl CommandParameters {
+    /// Whether `turnpike import` has made a call.
+    pub(crate) fn are_in(call: &Call) -> bool {
+        call.parameter(KEEP).is_some()
+    }
+
+    /// Returns `None` for a call of AWS's tools.
+    pub(crate) async fn read(
+        control: &Control,
+        call: &Call,
+        holder: TagHolder,
+        is_previewed: bool,
+    ) -> Result<Option<Self>, Error> {
+        let keeping = match call.parameter(KEEP).as_deref() {
+            None => return Ok(None),
+            Some("nothing") => Keeping::Nothing,
+            Some("all") => Keeping::All,
+            Some("unprotected") => Keeping::AllButUnrecordedProtection,
+            Some(_) => {
+                return Err(Error::bad_request(
+                    "Invalid turnpike-keep: expected nothing, all or unprotected",
+                ));
+            }
+        };
+        let cors = call.non_empty("turnpike-cors");
+        if let Some(origins) = cors.clone().filter(|_| holder == TagHolder::RestApi) {
+            if origins.len() > MAX_VALUE {
+                return Err(Error::bad_request(format!(
+                    "The origins of a REST API can have {MAX_VALUE} characters in total. Name fewer \
+                     origins, or use an HTTP API"
+                )));
+            }
+            let tags = Strings::from([(CORS_TAG.to_owned(), origins)]);
+            own_tags::admit_new(control, holder, &tags).await?;
+        }
+        // An import must keep working during an upgrade, when the tag cannot be set yet.
+        let opens_preflights = call.non_empty("turnpike-preflights").is_some()
+            && control.catalog.require(Feature::PREFIXED_TAGS).await.is_ok();
+        Ok(Some(Self { keeping, cors, opens_preflights, is_previewed }))
+    }
+
+    /// Gives an API the tag that opens preflight requests, if it needs the tag and has no value for it.
+    pub(crate) fn open_preflights(
+        &self,
+        is_needed: bool,
+        tags: &mut Strings,
+        active: &mut ActiveTags,
+    ) {
+        if self.opens_preflights && is_needed && !tags.contains_key(PREFLIGHTS_TAG) {
+            tags.insert(PREFLIGHTS_TAG.to_owned(), PREFLIGHTS_OPEN.to_owned());
+            active.insert(PREFLIGHTS_TAG);
+        }
+    }
+}
