@@ -146,7 +146,7 @@ def test_an_update_does_not_drop_an_authorization(one, backend):
         httpMethod="GET",
         patchOperations=replace("/authorizationType", "AWS_IAM"),
     )
-    done = one.command("import", *words, "--mode", "merge", "--yes")
+    done = one.command("import", *words, "--mode", "overwrite", "--yes")
     assert done.returncode == 1 and "GET /orders/{id} (AWS_IAM authorization)" in done.stderr
 
 
