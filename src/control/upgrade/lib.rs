@@ -15,6 +15,7 @@ mod holders;
 mod inventory;
 mod members;
 mod nodes;
+mod operator_settings;
 mod permissions;
 mod plans;
 mod portals;
@@ -67,6 +68,7 @@ pub async fn check(
     if release <= Release::V0_4 {
         guards::check(inventory, release, &mut findings)?;
         plans::check(inventory, &mut findings)?;
+        operator_settings::check(inventory, &mut findings)?;
         portals::check(inventory, release, nodes, &mut findings)?;
         stages::check(inventory, origins, release, &mut findings)?;
         actions::check(inventory, release, nodes, &mut findings)?;

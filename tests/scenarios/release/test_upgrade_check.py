@@ -66,6 +66,7 @@ FROM_0_3 = {
     ("notice", "emulator-buckets"): {"--aws-endpoint", "uploads"},
     ("notice", "emulator-calls"): {"env --aws-endpoint"},
     ("notice", "empty-templates"): {"empty template"},
+    ("notice", "ended-rollouts"): {"rollout"},
     ("notice", "frozen-targets"): {"host name"},
     ("notice", "helm-upgrade"): {"upgradeCheck.acceptFindings"},
     ("notice", "open-portals"): {"draft portal"},
@@ -75,6 +76,7 @@ FROM_0_3 = {
     ("notice", "portal-providers"): {"open portal", "closed portal"},
     ("notice", "portal-redirects"): {"open portal"},
     ("notice", "quickstart-urls"): {"quickstart --urls"},
+    ("notice", "repeated-imports"): {"turnpike import"},
     ("notice", "rollout-outcomes"): {"rollout"},
     ("notice", "skipped-release"): {"release"},
     ("notice", "web-acl-rules"): {"ACL of escapes"},
@@ -93,10 +95,12 @@ WITH_REMEDIES = {
 FROM_0_4 = {
     ("notice", "allowed-paths"): {"allowing ACL"},
     ("notice", "audit-names"): {"--aws-endpoint"},
+    ("notice", "ended-rollouts"): {"rollout"},
     ("notice", "folder-grants"): {"folder"},
     ("notice", "forwarded-actions"): {"uploader", "table", "no-acl", "buckets", "public", "region"},
     ("notice", "group-messages"): {"no default"},
     ("notice", "quickstart-access"): {"--public-url"},
+    ("notice", "repeated-imports"): {"turnpike import"},
     ("notice", "revoked-streams"): {"stream", "tunnel", "gRPC", "no default"},
     ("notice", "rollout-status"): {"rollout"},
     ("notice", "shared-caches"): {"cache"},
@@ -105,6 +109,7 @@ FROM_0_4 = {
 #: The rules that need other clusters, with the scenarios that expect them.
 ELSEWHERE = {
     "behavior-carried": "release/test_upgrade.py",
+    "dormant-tags": "control/test_own_tags.py",
     "learners-without-voters": "cluster/test_shrinking.py",
     "members-down": "cluster/test_shrinking.py",
     "plan-rates": "usage_plans/test_rates.py",
