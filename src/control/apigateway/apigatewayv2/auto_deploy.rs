@@ -279,3 +279,29 @@ fn forget(documents: &Documents<'_>, api: &ApiId, moving: &[Stored<Stage>]) -> R
         deployments::discard_contents(edit.delete(&keys::api_deployment(api, id), found), api, id)
     }))
 }
+
+#[cfg(test)]
+mod tests {
+    use turnpike_model::http::Protocol;
+
+    use super::*;
+
+    #[test]
+    fn a_delayed_deployment_leaves_a_stage_that_an_operator_has_since_deployed() {
+        for (deployers, expected) in [
+            (&[][..], false),
+            (&[BY, turnpike_rollouts::BY_ROLLOUT], false),
+            (&["ann"], true),
+            (&["ann", BY], true),
+        ] {
+            let mut stage = stages::new(Protocol::Http, StageName::new("live"), 0);
+            stage.history.add(None, Some(&DeploymentId::random()), 1, "ann");
+            let change =
+                DraftChange { index: 0, choices: latest_choice(&stage).into_iter().collect() };
+            for by in deployers {
+                stage.history.add(None, Some(&DeploymentId::random()), 2, by);
+            }
+            assert_eq!(change.precedes_choice_for(&stage), expected, "{deployers:?}");
+        }
+    }
+}
