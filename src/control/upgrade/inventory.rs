@@ -24,6 +24,8 @@ pub struct Inventory {
     pub(crate) memory: DocumentMemory,
     /// The names of the cluster's buckets.
     pub(crate) buckets: BTreeSet<String>,
+    /// Whether an API has the annotations of an import.
+    pub(crate) has_annotations: bool,
 }
 
 impl Inventory {
@@ -34,6 +36,10 @@ impl Inventory {
             ["restapis" | "apis", _, "snapshots", _] => {
                 self.deployment_bytes += value.len();
                 self.deployment_bytes <= MAX_UNCONFIRMED
+            }
+            ["restapis" | "apis", _, "annotations"] => {
+                self.has_annotations = true;
+                false
             }
             ["buckets", name] => {
                 self.buckets.insert(name.to_owned());

@@ -68,7 +68,7 @@ pub async fn check(
     if release <= Release::V0_4 {
         guards::check(inventory, release, &mut findings)?;
         plans::check(inventory, &mut findings)?;
-        operator_settings::check(inventory, &mut findings)?;
+        operator_settings::check(inventory, release, &mut findings)?;
         portals::check(inventory, release, nodes, &mut findings)?;
         stages::check(inventory, origins, release, &mut findings)?;
         actions::check(inventory, release, nodes, &mut findings)?;

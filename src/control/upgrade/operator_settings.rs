@@ -4,6 +4,7 @@ use std::io;
 
 use crate::findings::{Findings, Rule, Subject};
 use crate::inventory::Inventory;
+use crate::release::Release;
 use turnpike_catalog::keys;
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::rest::{ROLLOUT_TAG, Served};
@@ -31,7 +32,15 @@ const DORMANT_TAGS: Rule<'_> = Rule::notice(
     "Set them again to activate them, or remove them from the resources and your templates.",
 );
 
-pub(crate) fn check(inventory: &Inventory, findings: &mut Findings) -> io::Result<()> {
+pub(crate) fn check(
+    inventory: &Inventory,
+    release: Release,
+    findings: &mut Findings,
+) -> io::Result<()> {
+    // Before 0.3.0, an import left no trace.
+    if inventory.has_annotations || release < Release::V0_3 && inventory.deployment_bytes > 0 {
+        findings.add(IMPORTS, Subject::new("command", "turnpike import"), []);
+    }
     for api in inventory.list(&keys::rest_apis())? {
         let subject = check_api(&api.id, &api.name, &api, findings);
         for stage in inventory.list(&keys::stages(&api.id))? {
@@ -52,7 +61,6 @@ pub(crate) fn check(inventory: &Inventory, findings: &mut Findings) -> io::Resul
 
 fn check_api(id: &ApiId, name: &str, api: &impl Tagged, findings: &mut Findings) -> Subject {
     let subject = Subject { name: Some(name.to_owned()), ..Subject::new("api", id) };
-    findings.add(IMPORTS, Subject::new("command", "turnpike import"), []);
     findings.add_parts(DORMANT_TAGS, subject.clone(), dormant(api));
     subject
 }
