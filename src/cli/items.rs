@@ -52,13 +52,14 @@ pub(super) async fn require_stage(remote: &Remote, api: &str, stage: &str) -> an
     let names: Vec<&str> = listed.iter().map(|it| text(&it["stageName"])).collect();
     let advice = match likely(stage, names.iter().copied()) {
         _ if names.contains(&stage) => return Ok(()),
-        _ if names.is_empty() => "it has not been deployed".to_owned(),
-        Some(meant) => format!("did you mean {meant}? Its stages are {}", names.join(", ")),
-        None => format!("its stages are {}", names.join(", ")),
+        _ if names.is_empty() => "Deploy it first".to_owned(),
+        Some(meant) => format!("Expected {}; did you mean {meant}?", names.join(", ")),
+        None => format!("Expected {}", names.join(", ")),
     };
-    // Scripts look for either of the first two phrases, depending on the command.
+    // Scripts may look for any of these phrases, because each command had its own.
     bail!(
-        "Invalid stage identifier specified '{stage}': the stage does not exist in the API {api}; {advice}"
+        "Invalid stage identifier specified: the stage does not exist. The API {api} has no deployed \
+         stage {stage}. {advice}"
     )
 }
 
