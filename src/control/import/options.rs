@@ -36,7 +36,7 @@ pub struct Options {
     /// Limit the requests of each key, such as 1000/day; implies --require-api-key.
     #[arg(long, value_name = "COUNT/PERIOD", value_parser = Quota::parse, requires = "stage")]
     pub(crate) quota: Option<Quota>,
-    /// Let web pages of this origin call the API, such as https://app.example.com or '*'; repeatable.
+    /// Let web pages of this origin call the API, such as `https://example.com` or '*'; repeatable.
     #[arg(long, value_name = "ORIGIN", value_parser = origin, value_delimiter = ',')]
     pub(crate) cors: Vec<String>,
     /// Allow an update to remove a key requirement or an authorizer that an earlier import declared,
