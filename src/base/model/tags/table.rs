@@ -1,6 +1,6 @@
 //! The table of Turnpike's own tags. `docs/tags.md` is generated from it.
 //!
-//! A name that a release adds is [`Naming::New`].
+//! A name that a release adds is `Naming::New`.
 
 use super::Naming::{Established, New, Renamed};
 use super::TagHolder::{
