@@ -12,6 +12,7 @@ pub struct RequestUri {
     /// Length of the path, in bytes.
     path_length: u32,
     has_plain_path: bool,
+    is_lax: bool,
 }
 
 // What a byte is, a bit each.
@@ -40,7 +41,8 @@ fn kinds(text: &[u8]) -> u8 {
 
 impl RequestUri {
     /// The path `/`.
-    pub const ROOT: Self = Self { text: Cow::Borrowed("/"), path_length: 1, has_plain_path: true };
+    pub const ROOT: Self =
+        Self { text: Cow::Borrowed("/"), path_length: 1, has_plain_path: true, is_lax: false };
 
     /// Reads a path with or without a query. `None` if it has a character that is not allowed.
     pub fn parse(text: &str) -> Option<Self> {
@@ -51,7 +53,25 @@ impl RequestUri {
             return None;
         }
         let path_length = path.len().try_into().ok()?;
-        Some(Self { text: Cow::Owned(text.to_owned()), path_length, has_plain_path: of_path == 0 })
+        let text = Cow::Owned(text.to_owned());
+        Some(Self { text, path_length, has_plain_path: of_path == 0, is_lax: false })
+    }
+
+    /// Reads a target whose query has characters that need escaping but that some clients send as
+    /// they are: quotes, angle brackets and non-ASCII text.
+    #[cold]
+    pub(crate) fn parse_lax(text: &str) -> Option<Self> {
+        let (path, query) = text.split_once('?')?;
+        let is_visible = |c: char| c != '#' && !c.is_control() && !c.is_whitespace();
+        let path = Self::parse(path).filter(|_| query.chars().all(is_visible))?;
+        Some(Self { text: Cow::Owned(text.to_owned()), is_lax: true, ..path })
+    }
+
+    /// Whether the query has characters that [`Self::parse`] rejects. A service must reject such a
+    /// request, unless it only forwards the query.
+    #[inline]
+    pub fn is_lax(&self) -> bool {
+        self.is_lax
     }
 
     /// Path and query together.

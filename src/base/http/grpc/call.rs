@@ -29,6 +29,8 @@ pub struct Call {
     /// Whether the service knows that the request is a gRPC call.
     pub(crate) is_claimed: Cell<bool>,
     is_exempt: Cell<bool>,
+    /// The time for which the request may pause, if the service has allowed that.
+    pub(crate) pause: Cell<Option<Duration>>,
     limits: Cell<Option<Limits>>,
     code: Cell<Option<Code>>,
     /// Why the call has ended, if that was not the backend's fault.
@@ -68,6 +70,11 @@ impl Call {
         }
         let deadline = timeout.and_then(|timeout| arrived.checked_add(timeout));
         self.limits.set(Some(Limits { deadline, idle, active: Instant::now() }));
+    }
+
+    /// Whether a request with these fields has a deadline.
+    pub fn has_deadline(headers: &Headers) -> bool {
+        headers.last(&timeout::NAME).and_then(|it| timeout::parse(it.as_bytes())).is_some()
     }
 
     /// See [`Self::forward`].

@@ -13,7 +13,7 @@ use futures_util::future::LocalBoxFuture;
 use futures_util::{TryStreamExt, stream};
 use http::{HeaderName, HeaderValue};
 
-use super::service::{Answer, Client, Received, Service, bad_request};
+use super::service::{Answer, Client, Received, Service, bad_request, malformed};
 use super::tunnel;
 use crate::{Body, BodyError, Headers, Name, Reply};
 
@@ -23,6 +23,9 @@ pub type Application = Rc<dyn Fn(Request) -> LocalBoxFuture<'static, Response<Bo
 
 impl Service for Application {
     async fn answer(&self, received: Received, client: &Client) -> Answer {
+        if received.uri.is_lax() {
+            return Answer::Last(malformed(received.version));
+        }
         let caller = client.proxied.as_ref().map(|proxied| proxied.caller(&received.headers));
         let holder = client.named_holder(&received.headers).unwrap_or_else(|| client.holder());
         let Some(mut request) = request(received, client) else {

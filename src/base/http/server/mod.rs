@@ -28,7 +28,7 @@ pub use overload::{Admission, Shedder};
 pub use proxies::{
     Caller, InvalidForwardedFor, Proxied, ProxyNetwork, ProxyProtocol, TrustedProxies, Via,
 };
-pub use service::{Answer, Client, Opening, Received, Service, bad_request, whole};
+pub use service::{Answer, Client, Opening, Received, Service, bad_request, malformed, whole};
 pub use timeouts::{ReadTimeouts, Timeouts};
 pub use tunnel::Inbound;
 pub use workers::{Opened, Worker, WorkerSetup, Workers};

@@ -51,7 +51,7 @@ pub struct Received {
 #[inline]
 pub(super) fn read_target(text: &str) -> Option<(RequestUri, Option<Box<Uri>>)> {
     if text.starts_with('/') {
-        return Some((RequestUri::parse(text)?, None));
+        return Some((RequestUri::parse(text).or_else(|| RequestUri::parse_lax(text))?, None));
     }
     read_other_form(text)
 }
@@ -86,6 +86,11 @@ pub(super) fn bare(status: StatusCode) -> Reply {
 /// The response to a request whose host or target is not valid.
 pub fn bad_request() -> Reply {
     whole(StatusCode::BAD_REQUEST, "application/json", r#"{"message":"Bad Request"}"#.into())
+}
+
+/// The response that the server of this version gives to a head that it cannot read.
+pub fn malformed(version: Version) -> Reply {
+    if version == Version::HTTP_2 { bad_request() } else { bare(StatusCode::BAD_REQUEST) }
 }
 
 /// The response to a request for which the node has no room now.

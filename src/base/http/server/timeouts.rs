@@ -47,18 +47,32 @@ pub(super) struct WaitTimer {
     /// Time spent waiting in this request and not earned back, without the current wait.
     waited: Duration,
     since: Option<Instant>,
+    /// The only limit of the current body, in seconds, if that is not zero.
+    pause_seconds: u32,
     timer: LazyTimer,
 }
 
 impl WaitTimer {
     pub(super) fn new(timeouts: ReadTimeouts) -> Self {
-        Self { timeouts, waited: Duration::ZERO, since: None, timer: LazyTimer::default() }
+        Self {
+            timeouts,
+            waited: Duration::ZERO,
+            since: None,
+            pause_seconds: 0,
+            timer: LazyTimer::default(),
+        }
     }
 
     /// Begins a request.
     #[inline]
     pub(super) fn begin(&mut self) {
         self.waited = Duration::ZERO;
+        self.pause_seconds = 0;
+    }
+
+    /// Replaces the limits of the current request's body with a limit for each pause.
+    pub(super) fn allow_pauses(&mut self, longest: Duration) {
+        self.pause_seconds = longest.as_secs().try_into().unwrap_or(u32::MAX).max(1);
     }
 
     /// Ends the current wait, because something has arrived.
@@ -81,6 +95,7 @@ impl WaitTimer {
         let until = since
             + match self.timeouts.lag {
                 _ if part == Part::Head => left(self.timeouts.head),
+                _ if self.pause_seconds > 0 => Duration::from_secs(self.pause_seconds.into()),
                 Some(lag) => left(lag).min(self.timeouts.idle),
                 None => self.timeouts.idle,
             };

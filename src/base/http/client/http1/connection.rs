@@ -148,8 +148,9 @@ impl Connection {
         wire::write_head(call, &mut out);
         let upload = match (&call.body, taken) {
             (_, Some(Body::Stream { length, bytes })) => {
-                let sink = self.is_plain().then(|| Sink::of(&bytes)).flatten();
-                Upload::streamed(out, (bytes, length.unwrap_or_default()), sink)
+                let may_splice = length.is_some() && self.is_plain();
+                let sink = may_splice.then(|| Sink::of(&bytes)).flatten();
+                Upload::streamed(out, bytes, length, sink)
             }
             (_, Some(Body::Whole(bytes))) => return self.send_whole(out, &bytes),
             (Body::Whole(bytes), None) if bytes.len() > MAX_COPIED => {

@@ -81,7 +81,7 @@ pub struct Call {
     pub target: String,
     /// Header fields, without those of the framing.
     pub headers: Headers,
-    /// The body. A stream must have a length, except in HTTP/2.
+    /// The body. In HTTP/1.1, a stream without a length is sent in chunks.
     pub body: Body,
     /// Timeout for all attempts until the response's head, without the time that is spent waiting
     /// for the request's body. For the response's body see [`Exchange::is_buffered`].
@@ -109,6 +109,9 @@ pub struct Exchange {
     /// Whether the timeout covers the whole response, unless that is an event stream. Otherwise
     /// each piece of its body has the timeout anew.
     pub is_buffered: bool,
+    /// Whether both bodies are live streams. Each piece of the request then restarts the timeout, and a
+    /// short response is not awaited whole.
+    pub is_live: bool,
     /// The caller. A slow call ends when it leaves.
     pub caller: Option<Weak<dyn Presence>>,
     /// Whom the start of a response is charged to while the rest is awaited.
@@ -149,7 +152,7 @@ impl Exchange {
         match &mut call.body {
             Body::Stream { length, bytes } => {
                 let is_grpc = self.extension.as_ref().is_some_and(|it| it.grpc().is_some());
-                let (waiting, bytes) = Waiting::watch(bytes, is_grpc);
+                let (waiting, bytes) = Waiting::watch(bytes, is_grpc || self.is_live);
                 self.waiting = Some(waiting);
                 Some(Body::Stream { length: *length, bytes })
             }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use futures_util::stream::{self, StreamExt, try_unfold};
 use http::StatusCode;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 use super::body::{Framing, Reading};
 use super::connection::Connection;
@@ -26,6 +26,11 @@ use crate::{Body, BodyError, ByteStream, Headers, Known};
 /// Maximum length of a response body that is read before the response is returned, in bytes. So its
 /// connection is free at once, and the request can be sent again if the body breaks off.
 pub(super) const READ_AT_ONCE: u64 = 64 * 1024;
+
+/// Maximum length of a live response for whose body its head waits, in bytes.
+const BRIEF_LENGTH: u64 = MAX_INCLUDED as u64;
+/// Maximum time that the head of a live response waits for its body.
+const BRIEF_WAIT: Duration = Duration::from_millis(20);
 
 /// The call that a response is for.
 #[derive(Clone, Copy)]
@@ -90,12 +95,15 @@ pub(super) async fn receive(
         }
     }
     let ending = Ending { lease, status, keep_alive, announced };
+    if terms.exchange.is_live {
+        Box::pin(wait_briefly(&mut connection, framing)).await?;
+    }
     let body = match framing {
         Framing::None => Body::Empty,
         Framing::Length(length) if length <= READ_AT_ONCE.min(connection.buffer.len() as u64) => {
             Body::Whole(connection.buffer.take(length as usize))
         }
-        Framing::Length(length) if length <= READ_AT_ONCE => {
+        Framing::Length(length) if length <= READ_AT_ONCE && !terms.exchange.is_live => {
             let rest = pin!(connection.read_exactly(length as usize));
             Body::Whole(holding(length as usize, terms.exchange, rest).await?)
         }
@@ -106,6 +114,16 @@ pub(super) async fn receive(
     };
     terms.exchange.ended.set(Some(ending.complete(connection, || terms.call.kind())));
     Ok(Answer { status, headers, body })
+}
+
+/// Gives the body of a short response a moment to follow its head, because a stream costs more.
+async fn wait_briefly(connection: &mut Connection, framing: Framing) -> Result<(), Error> {
+    if let Framing::Length(length @ ..=BRIEF_LENGTH) = framing
+        && (connection.buffer.len() as u64) < length
+    {
+        return timeout(BRIEF_WAIT, connection.read_more(length)).await.unwrap_or(Ok(()));
+    }
+    Ok(())
 }
 
 /// Reads more of a response. If that has to wait, the buffer of this size is charged meanwhile.

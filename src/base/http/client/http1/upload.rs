@@ -16,26 +16,35 @@ use crate::{BodyError, ByteStream};
 
 /// What is left to send of a request.
 pub(super) struct Upload {
-    /// The rest of the head and of the current piece.
-    parts: [Bytes; 2],
-    /// The later pieces, and their length in bytes.
-    source: Option<(ByteStream, u64)>,
+    /// The rest of the head or of a chunk's size line, of the current piece, and of a chunk's line end.
+    parts: [Bytes; 3],
+    source: Option<(ByteStream, Unsent)>,
     sink: Option<Sink>,
+}
+
+/// The later pieces of a streamed body.
+enum Unsent {
+    /// The pieces have this length together, in bytes.
+    Length(u64),
+    /// Each piece becomes a chunk.
+    Chunks,
 }
 
 impl Upload {
     /// A request whose body is in memory.
     pub(super) fn whole(head: Vec<u8>, body: Bytes) -> Box<Self> {
-        Box::new(Self { parts: [head.into(), body], source: None, sink: None })
+        Box::new(Self { parts: [head.into(), body, Bytes::new()], source: None, sink: None })
     }
 
-    /// A request whose body is still arriving.
+    /// A request whose body is still arriving. Without a length, the body is sent in chunks.
     pub(super) fn streamed(
         head: Vec<u8>,
-        source: (ByteStream, u64),
+        body: ByteStream,
+        length: Option<u64>,
         sink: Option<Sink>,
     ) -> Box<Self> {
-        Box::new(Self { parts: [head.into(), Bytes::new()], source: Some(source), sink })
+        let source = Some((body, length.map_or(Unsent::Chunks, Unsent::Length)));
+        Box::new(Self { parts: [head.into(), Bytes::new(), Bytes::new()], source, sink })
     }
 
     /// Sends what it can. A body that turns out longer than announced must not run into the next
@@ -47,32 +56,45 @@ impl Upload {
     ) -> Poll<Result<(), Error>> {
         let other_length = || Error::RequestBody(BodyError::other_length());
         loop {
-            let [head, piece] = &mut self.parts;
-            while !head.is_empty() || !piece.is_empty() {
-                let slices = [IoSlice::new(head), IoSlice::new(piece)];
+            while self.parts.iter().any(|part| !part.is_empty()) {
+                let slices = self.parts.each_ref().map(|part| IoSlice::new(part));
                 let writing = Pin::new(&mut *stream).poll_write_vectored(task, &slices);
-                let written = ready!(writing).map_err(Error::Network)?;
+                let mut written = ready!(writing).map_err(Error::Network)?;
                 if written == 0 {
                     return Poll::Ready(Err(Error::Network(io::ErrorKind::WriteZero.into())));
                 }
-                let of_head = written.min(head.len());
-                head.advance(of_head);
-                piece.advance(written - of_head);
+                for part in &mut self.parts {
+                    let sent = written.min(part.len());
+                    part.advance(sent);
+                    written -= sent;
+                }
             }
             ready!(Pin::new(&mut *stream).poll_flush(task)).map_err(Error::Network)?;
-            let Some((body, left)) = &mut self.source else { return Poll::Ready(Ok(())) };
+            let Some((body, unsent)) = &mut self.source else { return Poll::Ready(Ok(())) };
             // An empty piece would still keep its buffer.
-            (*head, *piece) = Default::default();
-            match ready!(poll_released(body, task)).transpose()? {
-                Some(next) => {
+            self.parts = Default::default();
+            let [head, piece, end] = &mut self.parts;
+            match (ready!(poll_released(body, task)).transpose()?, unsent) {
+                (Some(next), Unsent::Length(left)) => {
                     *left = left.checked_sub(next.len() as u64).ok_or_else(other_length)?;
                     *piece = match &self.sink {
                         Some(sink) => stream.forward(sink, next).map_err(Error::Network)?,
                         None => next,
                     };
                 }
-                None if *left == 0 => return Poll::Ready(Ok(())),
-                None => return Poll::Ready(Err(other_length())),
+                (None, Unsent::Length(0)) => return Poll::Ready(Ok(())),
+                (None, Unsent::Length(_)) => return Poll::Ready(Err(other_length())),
+                // An empty chunk would end the body.
+                (Some(next), Unsent::Chunks) if next.is_empty() => {}
+                (Some(next), Unsent::Chunks) => {
+                    // Servers deliver a chunk only after its line end, so that cannot wait for the next.
+                    *head = format!("{:X}\r\n", next.len()).into();
+                    (*piece, *end) = (next, Bytes::from_static(b"\r\n"));
+                }
+                (None, Unsent::Chunks) => {
+                    *head = Bytes::from_static(b"0\r\n\r\n");
+                    self.source = None;
+                }
             }
         }
     }

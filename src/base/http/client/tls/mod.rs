@@ -186,18 +186,40 @@ pub struct Kinds<'a> {
     /// Whether a lax endpoint's certificate must have the endpoint's name.
     checks_names: bool,
     made: HashMap<(bool, Option<String>), Arc<EndpointTls>>,
+    made_for_http2: HashMap<Option<String>, Arc<EndpointTls>>,
 }
 
 impl<'a> Kinds<'a> {
     /// For a stage with this client certificate, if it has one.
     pub fn new(upstream: &'a Upstream, identity: Option<&'a Identity>) -> Self {
-        Self { upstream, identity, checks_names: true, made: HashMap::new() }
+        Self {
+            upstream,
+            identity,
+            checks_names: true,
+            made: HashMap::new(),
+            made_for_http2: HashMap::new(),
+        }
     }
 
     /// Sets whether a lax endpoint's certificate must have the endpoint's name.
     #[must_use]
     pub fn checking_names(self, checks_names: bool) -> Self {
         Self { checks_names, ..self }
+    }
+
+    /// The settings for HTTP/2 to a verified endpoint.
+    pub fn http2(&mut self, server_name: Option<&str>) -> Arc<EndpointTls> {
+        let server_name = server_name.map(str::to_owned);
+        if let Some(made) = self.made_for_http2.get(&server_name) {
+            return Arc::clone(made);
+        }
+        let usual = self.get(false, server_name.as_deref());
+        let usual = usual.as_ref().map_or(self.upstream.plain(), |it| &it.config);
+        let mut config = ClientConfig::clone(usual);
+        config.alpn_protocols = vec![crate::client_stream::HTTP2.to_vec()];
+        let made = Arc::new(EndpointTls { config: Arc::new(config), server_name });
+        self.made_for_http2.insert(made.server_name.clone(), Arc::clone(&made));
+        made
     }
 
     /// The settings for an integration, whose endpoint may have a server name of its own. `None` if

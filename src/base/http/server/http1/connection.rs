@@ -7,6 +7,7 @@ use std::io::{self, IoSlice};
 use std::pin::Pin;
 use std::rc::{Rc, Weak};
 use std::task::{Context, Poll, Waker, ready};
+use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -101,6 +102,10 @@ impl<S: Socket> Presence for RefCell<Connection<S>> {
             this.stream.send_later(b"H".to_vec());
         }
         this.is_reset()
+    }
+
+    fn allow_pauses(&self, longest: Duration) {
+        self.borrow_mut().wait_timer.allow_pauses(longest);
     }
 }
 

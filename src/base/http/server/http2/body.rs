@@ -9,14 +9,29 @@ use futures_util::Stream;
 
 use crate::http2::{Inbox, Metered, body_error};
 use crate::memory::Pace;
+use crate::presence::StreamCaller;
 use crate::server::charges;
 use crate::server::timeouts::{Part, ReadTimeouts, WaitTimer};
 use crate::{Body, BodyError, grpc};
 
+/// The state that a request shares with its service.
+#[derive(Clone)]
+pub(super) enum Caller {
+    Plain(Rc<StreamCaller>),
+    Grpc(Rc<grpc::Call>),
+}
+
+impl Caller {
+    /// The state of the call, if the request is a gRPC call.
+    pub(super) fn call(&self) -> Option<&grpc::Call> {
+        if let Self::Grpc(call) = self { Some(call) } else { None }
+    }
+}
+
 /// A request's body. If the client is too slow, it ends with [`BodyError::Stalled`].
 struct Arriving {
     inbox: Inbox,
-    call: Option<Rc<grpc::Call>>,
+    caller: Caller,
     /// The charge for the pieces that the reader has.
     handed_out: Rc<Metered>,
     wait_timer: WaitTimer,
@@ -29,12 +44,12 @@ struct Arriving {
 pub(super) fn of(
     inbox: Inbox,
     length: Option<u64>,
-    call: Option<Rc<grpc::Call>>,
+    caller: Caller,
     timeouts: ReadTimeouts,
     handed_out: Rc<Metered>,
 ) -> Body {
     let (wait_timer, pace) = (WaitTimer::new(timeouts), Pace::default());
-    let arriving = Arriving { inbox, call, handed_out, wait_timer, pace, length, received: 0 };
+    let arriving = Arriving { inbox, caller, handed_out, wait_timer, pace, length, received: 0 };
     Body::Stream { length, bytes: Box::pin(arriving) }
 }
 
@@ -64,7 +79,13 @@ impl Stream for Arriving {
 impl Arriving {
     /// Waits while the client sends nothing. Ready if the body is given up.
     fn poll_timeout(&mut self, task: &mut Context<'_>) -> Poll<()> {
-        let is_exempt = self.call.as_ref().is_some_and(|call| call.is_exempt());
+        let (is_exempt, pause) = match &self.caller {
+            Caller::Plain(caller) => (false, caller.pause.get()),
+            Caller::Grpc(call) => (call.is_exempt(), call.pause.get()),
+        };
+        if let Some(longest) = pause {
+            self.wait_timer.allow_pauses(longest);
+        }
         // A gRPC stream holds no large body, so it need not give way to one.
         let size = if is_exempt { 0 } else { self.length.unwrap_or(self.received).max(1) };
         if self.pace.must_give_way(self.inbox.holder(), size as usize, task) {

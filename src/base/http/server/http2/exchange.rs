@@ -15,10 +15,12 @@ use h2::server::SendResponse;
 use h2::{Reason, RecvStream};
 use http_for_h2::{self as http2, HeaderValue};
 
+use super::body::Caller;
 use super::running::Running;
 use super::{MAX_STREAMS, body, request, response};
 use crate::http2::{Arrived, Copying, Discarding, Inbox, Meter, Metered, Piece, Trailers};
 use crate::memory::{self, MAX_INCLUDED};
+use crate::presence::StreamCaller;
 use crate::server::charges;
 use crate::server::service::{Answer, Client, Received, Service, bad_request};
 use crate::server::timeouts::Timeouts;
@@ -52,7 +54,7 @@ pub(super) struct Opened {
     /// The request, or its rejection.
     request: Result<Received, Reply>,
     is_head: bool,
-    call: Option<Rc<grpc::Call>>,
+    caller: Caller,
     meter: Rc<Meter>,
     _charges: Option<RequestCharges>,
     _discarding: Option<Discarding>,
@@ -101,17 +103,18 @@ impl<A: Service> Exchange<A> {
         }
         let is_call = head.method == http2::Method::POST
             && request.as_ref().is_some_and(|it| grpc::has_content_type(&it.headers));
-        let call = is_call.then(Rc::default);
+        let caller =
+            if is_call { Caller::Grpc(Rc::default()) } else { Caller::Plain(Rc::default()) };
         let mut charges = None;
         let request = request.ok_or_else(bad_request).and_then(|mut request| {
             let charge = meter.take(request::memory_of(&head));
-            charges = charge.and_then(|it| self.receive(&mut request, body, &call, &meter, it));
+            charges = charge.and_then(|it| self.receive(&mut request, body, &caller, &meter, it));
             match charges {
                 Some(_) => Ok(request),
                 None => Err(self.service.reject_for_memory(request, &self.client)),
             }
         });
-        Opened { request, is_head, call, meter, _charges: charges, _discarding: discarding }
+        Opened { request, is_head, caller, meter, _charges: charges, _discarding: discarding }
     }
 
     /// Gives a request its body. Returns `None` if there is no room for the body.
@@ -119,7 +122,7 @@ impl<A: Service> Exchange<A> {
         &self,
         request: &mut Received,
         body: Option<Arrived>,
-        call: &Option<Rc<grpc::Call>>,
+        caller: &Caller,
         meter: &Rc<Meter>,
         head: Metered,
     ) -> Option<RequestCharges> {
@@ -133,7 +136,7 @@ impl<A: Service> Exchange<A> {
             Some(Arrived::Whole(bytes, _)) => Body::Whole(memory::keep(meter.holder, bytes)?),
             Some(Arrived::Partly(inbox)) => {
                 let charge = Rc::clone(handed_out.insert(Rc::new(meter.take(0)?)));
-                body::of(inbox, length, call.clone(), self.timeouts.read, charge)
+                body::of(inbox, length, caller.clone(), self.timeouts.read, charge)
             }
         };
         Some(RequestCharges { _head: head, _handed_out: handed_out })
@@ -166,14 +169,14 @@ impl<A: Service> Exchange<A> {
                 // Allocated first, so that the future is built in place instead of being copied.
                 Box::into_pin(Box::write(
                     Box::new_uninit(),
-                    self.ask(request, &opened.call, &mut respond),
+                    self.ask(request, &opened.caller, &mut respond),
                 ))
                 .await
             }
             Err(reply) => reply,
         };
         charges::response(&mut reply, || opened.meter.holder);
-        let call = opened.call.as_deref();
+        let call = opened.caller.call();
         if let Some(call) = call.filter(|_| reply.status.as_u16() >= 400) {
             give_status(call, &mut reply);
         }
@@ -197,15 +200,12 @@ impl<A: Service> Exchange<A> {
     async fn ask(
         &self,
         mut request: Received,
-        call: &Option<Rc<grpc::Call>>,
+        caller: &Caller,
         respond: &mut SendResponse<Piece>,
     ) -> Reply {
-        let flag: Rc<Cell<bool>>;
-        let (caller, has_left): (Weak<dyn Presence>, _) = if let Some(call) = call {
-            (Rc::<grpc::Call>::downgrade(call), &call.is_canceled)
-        } else {
-            flag = Rc::default();
-            (Rc::<Cell<bool>>::downgrade(&flag), &*flag)
+        let (caller, has_left): (Weak<dyn Presence>, _) = match caller {
+            Caller::Grpc(call) => (Rc::<grpc::Call>::downgrade(call), &call.is_canceled),
+            Caller::Plain(plain) => (Rc::<StreamCaller>::downgrade(plain), &plain.has_left),
         };
         request.caller = Some(caller);
         let mut answering = pin!(self.service.answer(request, &self.client));
