@@ -170,7 +170,7 @@ fn carry_out(
 ) -> anyhow::Result<ExitCode> {
     match command.command {
         Sub::Quickstart(arguments) => quickstart::run(arguments),
-        Sub::Serve(arguments) => serve::run(*arguments, file, mistakes),
+        Sub::Serve(arguments) => serve::run(*arguments, matches, file, mistakes),
         Sub::Config(arguments) => config::run(&arguments, matches, file),
         Sub::Doctor(arguments) => return doctor::run(arguments, file, &mistakes),
         Sub::Upgrade(arguments) => return arguments.run(),

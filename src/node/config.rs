@@ -15,7 +15,7 @@ use turnpike_functions::isolation;
 use turnpike_http::client::Destinations;
 use turnpike_http::server::{Shedder, TrustedProxies};
 use turnpike_identity::sigv4::Credentials;
-use turnpike_traffic::execute::{Limits, PrivateNetwork};
+use turnpike_traffic::execute::{Limits, NodeCaps, PrivateNetwork};
 use turnpike_traffic::websocket;
 
 /// What a node is told. Every field is a flag of `turnpike serve`, where it is described.
@@ -120,6 +120,8 @@ pub struct Config {
 pub struct Options {
     /// The queueing delay above which a worker sheds load; zero turns shedding off.
     pub shed_delay: Duration,
+    /// The limits that the operator has set explicitly, which also apply to transparent APIs.
+    pub caps: NodeCaps,
     /// Whether web ACL rules that cannot be enforced are stored instead of rejected.
     pub stores_unenforced_rules: bool,
     /// The file in which geo matches look up addresses.
@@ -157,6 +159,7 @@ impl Default for Options {
     fn default() -> Self {
         Self {
             shed_delay: Duration::from_millis(Shedder::DELAY_MS),
+            caps: NodeCaps::default(),
             stores_unenforced_rules: false,
             geo_database: None,
             aws_rejections: false,

@@ -66,11 +66,12 @@ use turnpike_apigateway::mistakes::MistakeFinder;
 use turnpike_cluster::Cluster;
 
 use turnpike_catalog::{Catalog, keys};
-use turnpike_control::{Control, Settings};
+use turnpike_control::{Control, PublicUrl, Settings};
+use turnpike_http::client::Origin;
 use turnpike_iam::Iam;
 use turnpike_observe::clock::Clock;
 use turnpike_observe::recorder::{self, Recorder};
-use turnpike_traffic::execute::{Owner, Reach};
+use turnpike_traffic::execute::{Owner, PublicSite, Reach};
 use turnpike_traffic::usage::PlanRegistry;
 use turnpike_traffic::websocket::{DisconnectCoordinator, OrphanedConnections, Registry};
 
@@ -188,7 +189,8 @@ impl Node {
         let setup = (&config, &options, geo_file::load(&options).map_err(Error::GeoDatabase)?);
         let (cluster, catalog, reporter, _reports) = join(&config, &options).await?;
         let (encryption, root, iam) = secrets(&config, &cluster, &catalog, &clock).await?;
-        let (settings, owner) = (settings(&config, &options, &root, &ports)?, owner(&config));
+        let settings = settings(&config, &options, &root, &ports)?;
+        let owner = owner(&config, &options);
         let plane = DataPlane::start(setup, &ports, &catalog, &clock, &iam, &recorder).await?;
         let reach = reach((&config, &settings), &catalog, &clock, &plane, &iam, &ports).await?;
         let control = control(catalog, &clock, iam, &reach, &plane, settings);
@@ -426,13 +428,21 @@ fn claim(
 }
 
 /// Whose APIs these are.
-fn owner(config: &Config) -> Arc<Owner> {
+fn owner(config: &Config, options: &Options) -> Arc<Owner> {
     Arc::new(Owner {
         account: config.account.clone(),
         region: config.region.clone(),
         private_networks: config.private_networks.clone(),
         nodes: (!config.integrations_reach_private_apis).then(|| config.destinations.clone()),
+        public_site: config.public_url.as_ref().and_then(public_site),
+        caps: options.caps,
     })
+}
+
+fn public_site(url: &PublicUrl) -> Option<PublicSite> {
+    let text = url.to_string().replacen("{api}.", "", 1);
+    let (origin, path) = Origin::parse(&text)?;
+    Some(PublicSite { origin, is_by_api: url.domain_of_apis().is_some(), path: path.to_owned() })
 }
 
 /// Whether this node takes part, which other nodes may ask for and decide. They ask for its clock

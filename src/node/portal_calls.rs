@@ -26,9 +26,9 @@ impl PortalCalls {
     }
 
     pub(super) fn requirements(&self, page: &EndpointPage) -> Result<Requirements, Unavailable> {
-        let try_it::Requirements { api_key, headers, query } =
+        let try_it::Requirements { api_key, key_source, headers, query } =
             self.target(page).requirements(&self.directory).map_err(explain)?;
-        Ok(Requirements { api_key, headers, query })
+        Ok(Requirements { api_key, key_source, headers, query })
     }
 
     pub(super) async fn call(

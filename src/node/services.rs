@@ -29,8 +29,8 @@ pub(super) fn add(
 ) -> (Control, Arc<Stacks>) {
     control.aws_rejections = options.aws_rejections;
     let clock = control.clock.clone();
-    let invoker =
-        Invoker::new(plane.tls.clone(), reach.clone(), clock, owner(config), config.limits);
+    let owner = owner(config, options);
+    let invoker = Invoker::new(plane.tls.clone(), reach.clone(), clock, owner, config.limits);
     let balancers = plane.balancers.clone();
     let waf =
         wafv2::State::start(&control.catalog, plane.waf.clone(), options.stores_unenforced_rules);

@@ -15,6 +15,12 @@ pub fn of_function(id: &str, region: &str) -> String {
     format!("{id}.lambda-url.{region}{OF_FUNCTIONS}")
 }
 
+/// Replaces the URL of one of these hosts with a shorter one for the same port, without TLS.
+pub fn without_tls(url: &str) -> Option<String> {
+    let (host, port) = url.strip_prefix("https://")?.split_once(OF_APIS)?;
+    Some(format!("http://{}.execute-api.localhost{port}", host.split('.').next()?))
+}
+
 /// Whether a host name, which has no port, is one of these.
 pub fn contains(host: &str) -> bool {
     host.ends_with(OF_APIS) || host.ends_with(OF_FUNCTIONS)

@@ -48,14 +48,14 @@ pub(crate) struct BackendFlags {
 
 impl BackendFlags {
     /// The settings of the node's pools.
-    pub(crate) fn settings(self) -> Backends {
+    pub(crate) fn settings(&self) -> Backends {
         let default = defaults();
         Backends {
             idle_timeout: Duration::from_secs(self.backend_idle_timeout),
             grpc_idle_timeout: Duration::from_secs(self.grpc_idle_seconds),
             max_requests: self.backend_max_requests.unwrap_or(default.max_requests),
             max_streams: self.backend_max_requests.unwrap_or(default.max_streams),
-            name_servers: self.dns_server,
+            name_servers: self.dns_server.clone(),
             ..default
         }
     }

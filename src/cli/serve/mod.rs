@@ -14,6 +14,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::bail;
+use clap::ArgMatches;
+use clap::parser::ValueSource;
 use tokio::runtime::Handle;
 use turnpike_apigateway::mistakes::Mistake;
 use turnpike_cluster::Start;
@@ -25,6 +27,7 @@ use turnpike_console::Console;
 use turnpike_functions::Settings;
 use turnpike_http::server::TrustedProxies;
 use turnpike_node::{Config, Limits, Node, Options, Proxies, Tls};
+use turnpike_traffic::execute::NodeCaps;
 
 pub(super) use serve_flags::Arguments;
 
@@ -55,6 +58,7 @@ pub(super) fn in_system<T>(task: impl Future<Output = T>) -> T {
 
 pub(super) fn run(
     arguments: Arguments,
+    matches: &ArgMatches,
     file: Option<&SettingsFile>,
     mistakes: Vec<Mistake>,
 ) -> anyhow::Result<()> {
@@ -64,6 +68,7 @@ pub(super) fn run(
     }
     let (secrets, mut options) = (arguments.secrets(file), arguments.options());
     options.mistakes = mistakes;
+    options.caps = arguments.caps(matches.subcommand_matches("serve").unwrap_or(matches));
     let config = config(arguments, &secrets)?;
     let data = config.data.clone();
     in_system(async move {
@@ -217,6 +222,21 @@ impl Arguments {
             message: wire.message as u64,
             sends_binary: wire.takes_binary,
             ..Limits::default()
+        }
+    }
+
+    /// The limits that are not mere defaults. With `--aws-strict`, all of them count.
+    fn caps(&self, matches: &ArgMatches) -> NodeCaps {
+        let is_set =
+            |id| self.aws_strict || matches.value_source(id) != Some(ValueSource::DefaultValue);
+        let (timeout, sockets) = (self.max_integration_timeout_ms, self.websocket.limits());
+        NodeCaps {
+            request: is_set("max_request_mib").then_some(self.max_request_mib << 20),
+            timeout: is_set("max_integration_timeout_ms").then_some(Duration::from_millis(timeout)),
+            grpc_idle: is_set("grpc_idle_seconds")
+                .then(|| self.backends.settings().grpc_idle_timeout),
+            tunnel_idle: is_set("websocket_idle_seconds").then_some(sockets.idle),
+            tunnel_lifetime: is_set("websocket_lifetime_seconds").then_some(sockets.lifetime),
         }
     }
 

@@ -237,12 +237,15 @@ pub(crate) struct Arguments {
     pub(crate) backup_key_file: Option<PathBuf>,
     /// Maximum integration timeout, in milliseconds.
     ///
-    /// The default is 29 seconds, as on AWS. You can raise it to 15 minutes.
+    /// The default is 29 seconds, as on AWS. You can raise it to 15 minutes. A value that you set
+    /// also caps the timeout of transparent APIs.
     #[arg(long, help_heading = LIMITS, env = "TURNPIKE_MAX_INTEGRATION_TIMEOUT_MS",
         value_name = "MS", default_value_t = 29_000,
         value_parser = clap::value_parser!(u64).range(50..=900_000))]
     pub(crate) max_integration_timeout_ms: u64,
     /// Maximum size of a request body.
+    ///
+    /// Transparent APIs have their own limit, which only a value that you set here caps.
     #[arg(long, help_heading = LIMITS, env = "TURNPIKE_MAX_REQUEST_MIB", value_name = "MIB",
         default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=1024))]
     pub(crate) max_request_mib: u64,

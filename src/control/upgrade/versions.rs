@@ -7,7 +7,9 @@ use crate::findings::{Findings, Rule, Severity};
 use crate::inventory::Inventory;
 use crate::release::Release;
 use crate::served::{Route, Served};
+use turnpike_model::balancer::DNS_SUFFIX;
 use turnpike_model::id::ApiId;
+use turnpike_model::rest::Integration;
 use turnpike_model::rest::behavior::{
     BEHAVIOR_TAG, BehaviorVersion, DIFFERENCES, Difference, Origins, Row,
 };
@@ -154,6 +156,11 @@ fn places(difference: Difference, served: &Served, domains: &[DomainName]) -> Ve
         Difference::CertificateNames => {
             routes(&|route| route.integration.insecure_skip_verification == Some(true))
         }
+        Difference::GrpcTimeouts => routes(&|route| {
+            let Integration { kind, uri, connection_id, .. } = &route.integration;
+            let names_pool = uri.as_deref().is_some_and(|uri| uri.contains(DNS_SUFFIX));
+            *kind == IntegrationType::HttpProxy && (names_pool || connection_id.is_some())
+        }),
         Difference::Preflights => routes(&|route| route.matches_preflights),
         Difference::EmptyTemplates => routes(&|route| {
             let maps = route.integration.responses.values().flat_map(|it| &it.templates);

@@ -29,6 +29,13 @@ pub fn normalized(path: &str) -> Option<String> {
     Some(percent_encode(&decoded, ESCAPED).collect())
 }
 
+/// Like [`normalized`], but an escaped slash stays a part of its segment.
+pub fn normalized_within_segments(path: &str) -> Option<String> {
+    let path = path.contains('%').then(|| path.replace("%2f", "%2F"))?;
+    let parts = path.split("%2F").map(|part| normalized(part).unwrap_or_else(|| part.to_owned()));
+    Some(parts.collect::<Vec<_>>().join("%2F"))
+}
+
 /// The text of a path or of a part of it. Bytes that are not UTF-8 are replaced.
 pub fn decoded(path: &str) -> Cow<'_, str> {
     percent_decode_str(path).decode_utf8_lossy()

@@ -6,8 +6,10 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 use turnpike_catalog::{Catalog, keys};
 use turnpike_model::id::{ApiId, DeploymentId};
+use turnpike_model::key_sources::KEY_SOURCES_TAG;
 use turnpike_model::tags::{self, CORS_TAG, PREFLIGHTS_TAG, Tagged};
 use turnpike_model::text::capitalized;
+use turnpike_model::transparent::{DEPENDENT_TAGS, TRANSPARENT_TAG};
 use turnpike_model::{http, rest};
 
 use crate::openings::Openings;
@@ -101,13 +103,19 @@ fn named<'a, T: Serialize>(
     all.iter().map(move |one| (format!("{kind} {}", name(one)), part(one)))
 }
 
+/// The tags of an API that take effect by a deployment.
+pub fn deployed_tags(api: &impl Tagged) -> rest::Strings {
+    let named =
+        [CORS_TAG, PREFLIGHTS_TAG, http::TRANSFER_MODE_TAG, KEY_SOURCES_TAG, TRANSPARENT_TAG];
+    let mut tags = tags::acting(api);
+    tags.retain(|key, _| named.iter().chain(&DEPENDENT_TAGS).any(|name| name == key));
+    tags
+}
+
 /// An API's own settings, with the tags that take effect by a deployment.
 fn api_part(api: &(impl Serialize + Tagged)) -> Value {
-    let (mut shown, mut tags) = (part(api), tags::acting(api));
-    tags.retain(|key, _| {
-        [CORS_TAG, PREFLIGHTS_TAG, http::TRANSFER_MODE_TAG].contains(&key.as_str())
-    });
-    for (key, value) in tags {
+    let mut shown = part(api);
+    for (key, value) in deployed_tags(api) {
         shown[format!("tags.{key}")] = value.into();
     }
     shown

@@ -15,7 +15,7 @@ use crate::websocket::{self, Management, Upgrader};
 use turnpike_http::client_stream::ClientStream;
 use turnpike_http::server::{
     Admission, Answer, Application, Client, Proxied, Received, Server, Service, Shedder,
-    bad_request, whole,
+    bad_request, malformed, whole,
 };
 use turnpike_http::{Body, FieldValue, Headers, Known, Reply, RequestUri};
 
@@ -108,8 +108,7 @@ impl Service for Connection {
         let (Some(host), Some(())) = (host, accept_target(&mut received)) else {
             return Answer::Last(bad_request());
         };
-        // Only HTTP/1.1 has upgrades (RFC 9110, 7.8).
-        let may_upgrade = received.version == Version::HTTP_11;
+        let version = received.version;
         let caller = received.caller.take();
         let mut request = apis.request(received, host, client, self.tls.clone());
         if let Some(proxied) = &client.proxied
@@ -117,7 +116,11 @@ impl Service for Connection {
         {
             return rejection;
         }
-        if may_upgrade && websocket::is_upgrade(&request) {
+        if request.uri.is_lax() && !apis.execute.is_transparent(&request) {
+            return Answer::Last(malformed(version));
+        }
+        // Only HTTP/1.1 has upgrades (RFC 9110, 7.8).
+        if version == Version::HTTP_11 && websocket::is_upgrade(&request) {
             if apis.execute.has_tunnels(&request) {
                 let opening = Box::pin(apis.upgrader.tunnel(request, caller)).await;
                 return opening.map_or_else(Answer::Reply, Answer::Upgrade);

@@ -9,6 +9,7 @@ use crate::highlight::Syntax;
 use crate::request::{self, Request};
 use crate::schema::{Direction, Schema};
 use turnpike_model::json::{items, members};
+use turnpike_model::key_sources::KeySource;
 use turnpike_model::rest::Verb;
 
 /// The largest integer that JavaScript represents exactly.
@@ -52,6 +53,12 @@ impl Call {
             signed |= scheme.credential == Credential::Signature;
             let (location, name, value) = match scheme.credential {
                 Credential::ApiKey => (Location::Header, "x-api-key", "YOUR_API_KEY"),
+                Credential::ApiKeyIn(KeySource::Basic) => {
+                    (Location::Header, "Authorization", "Basic BASE64(key:YOUR_API_KEY)")
+                }
+                Credential::ApiKeyIn(_) => {
+                    (Location::Header, "Authorization", "Bearer YOUR_API_KEY")
+                }
                 Credential::Token(location, name) => (location, name, "YOUR_TOKEN"),
                 Credential::Bearer => (Location::Header, "Authorization", "Bearer YOUR_TOKEN"),
                 Credential::Basic => (Location::Header, "Authorization", "Basic YOUR_CREDENTIALS"),

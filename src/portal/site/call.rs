@@ -7,11 +7,14 @@ use http::Method;
 
 use turnpike_http::Headers;
 use turnpike_http::server::Caller;
+use turnpike_model::key_sources::KeySource;
 
 /// The credentials that a deployed method requires.
 pub struct Requirements {
     /// Whether callers must send an API key.
     pub api_key: bool,
+    /// How callers send the key, if the API names its key sources.
+    pub key_source: Option<KeySource>,
     /// The headers that the authorizer reads.
     pub headers: Vec<String>,
     /// The query parameters that the authorizer reads.

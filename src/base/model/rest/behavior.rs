@@ -59,6 +59,8 @@ pub enum Difference {
     CacheDirectives,
     /// Compression weakens the `ETag`.
     WeakEtags,
+    /// The default timeout of an integration does not apply to calls of a gRPC pool.
+    GrpcTimeouts,
 }
 
 /// The description of a [`Difference`], in Markdown.
@@ -78,7 +80,7 @@ pub struct Row {
 }
 
 /// All differences, in the order of [`Difference`]. The manual's table is generated from this one.
-pub const DIFFERENCES: [Row; 12] = [
+pub const DIFFERENCES: [Row; 13] = [
     Row {
         difference: Difference::CertificateFormat,
         since: BehaviorVersion::V0_2Plus,
@@ -177,6 +179,14 @@ pub const DIFFERENCES: [Row; 12] = [
         before: "unchanged",
         after: "weak, as in `W/\"1\"`, and `Accept-Ranges` is removed",
         remedy: "If callers use `If-Match`, make the backend send `Cache-Control: no-transform`.",
+    },
+    Row {
+        difference: Difference::GrpcTimeouts,
+        since: BehaviorVersion::V0_5,
+        subject: "a silent call of a `GRPC` pool whose integration has the default timeout",
+        before: "ends after 29 or 30 seconds",
+        after: "ends at its deadline, or after `--grpc-idle-seconds`",
+        remedy: "Give calls a deadline, or set another timeout on the integration.",
     },
 ];
 

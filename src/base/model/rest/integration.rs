@@ -6,6 +6,11 @@ use serde::{Deserialize, Serialize};
 
 use super::{Strings, spelled};
 
+/// The default timeout of an integration in a REST or WebSocket API, in milliseconds.
+pub const DEFAULT_TIMEOUT: u32 = 29_000;
+/// The default timeout of an integration in an HTTP API, in milliseconds.
+pub const DEFAULT_HTTP_TIMEOUT: u32 = 30_000;
+
 /// Content type → template. `None` stands for an empty template, which AWS returns as `null`.
 pub type Templates = BTreeMap<String, Option<String>>;
 

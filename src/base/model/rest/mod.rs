@@ -43,8 +43,8 @@ pub use domain_name::{Certificate, DomainName, MutualTls, RoutingMode, label, na
 pub use gateway_response::{GatewayResponse, GatewayResponseType};
 pub use history::{History, PastDeployment};
 pub use integration::{
-    ConnectionType, ContentHandling, Integration, IntegrationResponse, IntegrationType,
-    Passthrough, Templates, TransferMode,
+    ConnectionType, ContentHandling, DEFAULT_HTTP_TIMEOUT, DEFAULT_TIMEOUT, Integration,
+    IntegrationResponse, IntegrationType, Passthrough, Templates, TransferMode,
 };
 pub use method::{AuthorizationType, Method, MethodResponse, Verb};
 pub use model::Model;

@@ -3,6 +3,7 @@
 use super::{ActiveTags, Naming, PREFIX, TAGS, Tag, TagHolder, TagValues};
 use crate::rest::Strings;
 use crate::spelling::likely;
+use crate::transparent::{DEPENDENT_TAGS, TRANSPARENT_TAG, is_transparent};
 
 /// A tag without effect.
 pub struct TagMistake {
@@ -66,6 +67,9 @@ fn of_setting(
     }
     if active.contains(tag.name) && tags.get(tag.name).is_some_and(|other| other != value) {
         return Some((format!("{} overrides it", tag.name), "remove one of the two".into()));
+    }
+    if DEPENDENT_TAGS.contains(&key) && !is_transparent(&(tags, active)) {
+        return Some(("the API is not transparent".into(), format!("set {TRANSPARENT_TAG}=on")));
     }
     // A comma is valid in the name of a claim.
     (tag.values == TagValues::Claims && value.contains([',', '+']) && !value.contains("://"))

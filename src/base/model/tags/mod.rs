@@ -9,6 +9,7 @@ mod table;
 pub use crate::active_tags::{ActiveTags, PREFIX, Tagged};
 use crate::http::{self, Protocol, ResponseCache};
 use crate::rest::{Sticky, Strings, UsageIdentifier};
+use crate::transparent::is_credential_header;
 pub use mistakes::{TagMistake, mistakes};
 pub use table::{
     AVAILABILITY_TAG, CORS_TAG, PREFER_SERVING, PREFLIGHTS_OPEN, PREFLIGHTS_TAG, TAGS,
@@ -66,6 +67,8 @@ pub enum TagValues {
     Cache,
     /// Origins of web pages, separated by spaces.
     Origins,
+    /// The name of a header that can carry a credential.
+    Header,
     /// Any string.
     Text,
     /// Turnpike sets the tag to mark a resource.
@@ -171,6 +174,7 @@ impl Tag {
             TagValues::Claims => UsageIdentifier::of_names(value.split(' ')).is_some(),
             TagValues::Cache => ResponseCache::parse(value).is_ok(),
             TagValues::Origins => !value.trim().is_empty() && words.all(http::Cors::is_page_origin),
+            TagValues::Header => is_credential_header(value),
             TagValues::Plan | TagValues::Text | TagValues::Mark => true,
         }
     }

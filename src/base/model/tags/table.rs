@@ -7,10 +7,11 @@ use super::TagHolder::{
     ApiKey, HttpApi, HttpStage, Pool, Portal, Product, RestApi, RestStage, UsagePlan, WebSocketApi,
     WebSocketStage,
 };
-use super::TagValues::{AnyOf, Cache, Claims, Integer, Mark, OneOf, Origins, Plan, Text};
+use super::TagValues::{AnyOf, Cache, Claims, Header, Integer, Mark, OneOf, Origins, Plan, Text};
 use super::{Tag, TagHolder, TagValues};
 use crate::connection::{PASSTHROUGH_TAG, RESUME_TAG, STREAM_LIFETIME_TAG};
 use crate::http::{CACHE_TAG, FEATURES_TAG, RestFeature, TRANSFER_MODE_TAG};
+use crate::key_sources::{KEY_SOURCES_TAG, KeySource};
 use crate::portal::{TLS_AT_PROXY, TLS_TAG};
 use crate::portal_site::{ADDRESS_TAG, STAGE_TAG};
 use crate::readings::{LITERAL, PATHS_TAG};
@@ -20,6 +21,10 @@ use crate::rest::{
     TransferMode, USAGE_IDENTIFIER_TAG,
 };
 use crate::sampling::TRACING_TAG;
+use crate::transparent::{
+    BACKEND_HOST_TAG, BackendHost, CREDENTIAL_TAG, MAX_REQUEST_MIB, MAX_REQUEST_TAG,
+    MAX_TIMEOUT_SECONDS, TIMEOUT_TAG, TRANSPARENT_TAG,
+};
 
 /// The tag of a usage plan that chooses between exact limits and availability.
 pub const AVAILABILITY_TAG: &str = "availability";
@@ -35,6 +40,7 @@ pub const PREFLIGHTS_OPEN: &str = "open";
 const STAGES: &[TagHolder] = &[RestStage, HttpStage, WebSocketStage];
 const SWITCH: Tag = Tag { values: OneOf(&["on", "off"]), expected: "on or off", ..MARK };
 const POOL: Tag = Tag { holders: &[Pool], section: "backends.md", ..MARK };
+const TRANSPARENT: Tag = Tag { naming: New, holders: &[HttpApi], ..SWITCH };
 const MARK: Tag = Tag {
     name: "",
     naming: Established,
@@ -57,6 +63,62 @@ pub static TAGS: &[Tag] = &[
         expected: "one of 0.2, 0.2+, 0.3, 0.4, 0.5",
         purpose: "Selects the behavior of a release, from the next deployment on.",
         section: "behavior-versions.md",
+        ..MARK
+    },
+    Tag {
+        name: TRANSPARENT_TAG,
+        label: "Transparent",
+        purpose: "Passes messages on unchanged and streams them, from the next deployment on.",
+        section: "services.md",
+        ..TRANSPARENT
+    },
+    Tag {
+        name: MAX_REQUEST_TAG,
+        label: "Maximum request size (MiB)",
+        values: Integer(1, MAX_REQUEST_MIB),
+        expected: "a whole number of MiB from 1 to 1048576",
+        purpose: "Limits the request bodies of a transparent API, from the next deployment on.",
+        section: "services.md#limits",
+        ..TRANSPARENT
+    },
+    Tag {
+        name: TIMEOUT_TAG,
+        label: "Timeout (s)",
+        values: Integer(1, MAX_TIMEOUT_SECONDS),
+        expected: "a whole number of seconds from 1 to 604800",
+        purpose: "Ends an exchange of a transparent API after this silence, from the next \
+                  deployment on.",
+        section: "services.md#limits",
+        ..TRANSPARENT
+    },
+    Tag {
+        name: BACKEND_HOST_TAG,
+        label: "Host for the backend",
+        values: OneOf(BackendHost::NAMES),
+        expected: "public or own",
+        purpose: "Chooses the Host that a transparent API sends, from the next deployment on.",
+        section: "services.md#the-public-address",
+        ..TRANSPARENT
+    },
+    Tag {
+        name: CREDENTIAL_TAG,
+        label: "Header for the backend's credential",
+        values: Header,
+        expected: "the name of an end-to-end header, such as Authorization",
+        purpose: "Makes a transparent API send its stored credential, from the next deployment on.",
+        section: "services.md#the-backends-own-credential",
+        ..TRANSPARENT
+    },
+    Tag {
+        name: KEY_SOURCES_TAG,
+        naming: New,
+        label: "Key sources",
+        holders: &[RestApi, HttpApi, WebSocketApi],
+        values: AnyOf(KeySource::NAMES),
+        expected: "any of 'x-api-key bearer basic', separated by spaces",
+        purpose: "Names how callers send API keys, and gives backends the key's ID instead, from \
+                  the next deployment on.",
+        section: "services.md#keys",
         ..MARK
     },
     Tag {

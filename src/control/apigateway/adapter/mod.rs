@@ -17,7 +17,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::openapi::dialect::{Dialect, MAX_HOPS, local_pointer, verb_of};
-use crate::openapi::extensions::{ANY_METHOD, INTEGRATION, ORIGINAL};
+use crate::openapi::extensions::{ANY_METHOD, INTEGRATION, ORIGINAL, TAG_VALUE};
 use crate::openapi::import::{MAX_PATHS, is_declared_open, parse_verbatim};
 pub use security::Guard;
 use turnpike_control::wire::MAX_BODY;
@@ -127,6 +127,13 @@ impl Document {
         is_new
     }
 
+    /// Makes the document set a tag of its HTTP API.
+    pub fn set_tag(&mut self, name: &str, value: &str) {
+        let tag = json!({"name": name, TAG_VALUE: value});
+        self.root["tags"] = items(&self.root["tags"]).iter().cloned().chain([tag]).collect();
+        self.is_changed = true;
+    }
+
     /// Repairs the document and adds what the options request.
     pub fn adapt(&mut self, options: &Options) -> Result<(), String> {
         let (root, log) = (&mut self.root, &mut self.log);
@@ -147,7 +154,7 @@ impl Document {
         let slashes = paths::repair(root, options, log)?;
         self.uses_backend = methods::adapt(root, options, &slashes, log)?;
         drop_large_originals(root, log);
-        self.is_changed = options.backend.is_some() || options.validate || options.require_api_key;
+        self.is_changed |= options.backend.is_some() || options.validate || options.require_api_key;
         Ok(())
     }
 

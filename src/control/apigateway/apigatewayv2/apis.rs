@@ -13,6 +13,7 @@ use turnpike_model::id::ApiId;
 use turnpike_model::rest::IpAddressType;
 use turnpike_model::rest::behavior::BehaviorVersion;
 use turnpike_model::tags::TagHolder;
+use turnpike_model::transparent::credential_parameter;
 
 const MAX_NAME: usize = 128;
 const MAX_DESCRIPTION: usize = 1024;
@@ -80,7 +81,11 @@ impl Target<'_> {
             let found = find_api(documents, api)?;
             let edit = mappings::refuse_mapped_api(documents, api, "Api")?;
             let edit = edit.delete(&key, &found).discard_below(&key);
-            let edit = edit.discard_all(&keys::waf_associations_of_api(api));
+            let mut edit = edit.discard_all(&keys::waf_associations_of_api(api));
+            let credential = keys::parameter::<()>(&credential_parameter(api.as_str()));
+            if documents.exists(&credential) {
+                edit = edit.discard(&credential).discard_below(&credential);
+            }
             let edit = plan_stages::release_api(documents, api, edit)?;
             Ok((documents.count(&keys::api_stages(api)), edit))
         })?;

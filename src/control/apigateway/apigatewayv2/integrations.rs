@@ -10,13 +10,13 @@ use super::references::routes_using;
 use super::vpc_links::rely_on_link;
 use super::{Target, check_number, expressions, find_api, find_in, http_integrations};
 use crate::apigateway::integrations::{check_call, check_millis};
-use crate::definition::integrations::{DEFAULT_HTTP_TIMEOUT, DEFAULT_TIMEOUT};
 use turnpike_catalog::{Feature, keys};
 use turnpike_control::wire::{Answer, Error, Input, Members};
 use turnpike_model::http::{Api, Integration, Protocol, Subtype};
 use turnpike_model::id::{ApiId, IntegrationId};
 use turnpike_model::rest::{
-    ConnectionType, ContentHandling, IntegrationType, Passthrough, Strings, TransferMode,
+    ConnectionType, ContentHandling, DEFAULT_HTTP_TIMEOUT, DEFAULT_TIMEOUT, IntegrationType,
+    Passthrough, Strings, TransferMode,
 };
 
 const WHAT: &str = "Integration";

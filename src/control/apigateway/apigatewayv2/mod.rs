@@ -50,12 +50,11 @@ use turnpike_control::protocols::Rest;
 use turnpike_control::wire::{Answer, Error, Members, Page};
 use turnpike_control::{Context, Service};
 use turnpike_model::arn::Taggable;
-use turnpike_model::http::TRANSFER_MODE_TAG;
 use turnpike_model::http::{Api, Stage};
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::rest::Flags;
-use turnpike_model::tags::{self, PREFLIGHTS_TAG};
 use turnpike_observe::clock::rfc3339 as date;
+use turnpike_rollouts::difference::deployed_tags;
 
 pub use auto_deploy::resume as resume_auto_deploy;
 pub use portal_stages::add_portal_stage;
@@ -107,9 +106,7 @@ impl Target<'_> {
         let origin = self.control.catalog.origins().of(&api);
         let settings = || {
             let found = self.read(|documents| find_api(documents, &api)).ok()?.value;
-            let deployed =
-                [TRANSFER_MODE_TAG, PREFLIGHTS_TAG].map(|key| tags::acting(&found).remove(key));
-            Some((found.behavior_or(origin), deployed))
+            Some((found.behavior_or(origin), deployed_tags(&found)))
         };
         let (before, response) = (settings(), retag.await?);
         if settings() != before {

@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use turnpike_model::http::FEATURES_TAG;
 use turnpike_model::tags::{CORS_TAG, Tag};
+use turnpike_model::transparent::{DEPENDENT_TAGS, TRANSPARENT_TAG};
 
 /// The place of findings about the whole API.
 pub(super) const API: &str = "API";
@@ -75,5 +76,6 @@ impl Findings {
 
 /// Whether a tag has a meaning for only one type of API, so that a conversion drops it.
 pub(super) fn is_of_one_type(key: &str) -> bool {
-    Tag::named(key).is_some_and(|tag| [FEATURES_TAG, CORS_TAG].contains(&tag.key()))
+    let mut all = [FEATURES_TAG, CORS_TAG, TRANSPARENT_TAG].into_iter().chain(DEPENDENT_TAGS);
+    Tag::named(key).is_some_and(|tag| all.any(|name| name == tag.key()))
 }

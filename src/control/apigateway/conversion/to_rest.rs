@@ -6,6 +6,7 @@ use super::rest_integrations;
 use turnpike_model::http::{self, DEFAULT, Route};
 use turnpike_model::id::RequestValidatorId;
 use turnpike_model::rest::{AuthorizationType, Authorizer, Method, RequestValidator, Snapshot};
+use turnpike_model::transparent::is_transparent;
 
 /// Name and id of the validator of all methods that declare something.
 const VALIDATOR: &str = "all";
@@ -49,6 +50,10 @@ pub(super) fn convert(source: &http::Snapshot, findings: &mut Findings) -> Snaps
         }
     }
     findings.lost_if(API, &[(source.api.cors.is_some(), "the CORS configuration")]);
+    if is_transparent(&source.api) {
+        findings
+            .lost(API, "transparency, with its limits, default key sources and backend credential");
+    }
     findings.changed(API, "binary bodies require binary media types");
     let validates = methods.iter().any(|(_, method)| method.request_validator_id.is_some());
     let mut new = Snapshot { authorizers, ..source.rest_view_of(methods) };

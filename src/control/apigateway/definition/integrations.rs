@@ -4,13 +4,8 @@ use super::content_types;
 use crate::choices::option;
 use turnpike_control::wire::{Error, Input, Violations};
 use turnpike_model::rest::{
-    ConnectionType, Integration, IntegrationType, Passthrough, TransferMode,
+    ConnectionType, DEFAULT_TIMEOUT, Integration, IntegrationType, Passthrough, TransferMode,
 };
-
-/// The default timeout of an integration in a REST or WebSocket API, in milliseconds.
-pub(crate) const DEFAULT_TIMEOUT: u32 = 29_000;
-/// The default timeout of an integration in an HTTP API, in milliseconds.
-pub(crate) const DEFAULT_HTTP_TIMEOUT: u32 = 30_000;
 
 /// Reads an integration; its cache is the resource's where nothing else is said.
 pub(crate) fn read(body: &Input, namespace: &str) -> Result<Integration, Error> {

@@ -11,6 +11,7 @@ use crate::openapi::annotations::fields::{is_name_character, pick};
 use crate::openapi::annotations::{KEY_HEADER, is_gateway_key};
 use crate::openapi::extensions::AUTHTYPE;
 use turnpike_model::json::{items, members, text};
+use turnpike_model::key_sources::{KEY_SCHEME_MARK, KeySource, KeySources};
 use turnpike_model::rest::{ApiKeySource, AuthorizationType, Authorizer, LocationType, Method};
 
 const AUTHORIZATION: &str = "Authorization";
@@ -84,7 +85,10 @@ impl<'a> Security<'a> {
         let reads_header = self.source.view.api.api_key_source == ApiKeySource::Header
             && !(self.source.has_token_holders && has_token);
         if method.api_key_required && reads_header {
-            required.insert(self.api_key(), json!([]));
+            let has_authorization = method.authorization_type != AuthorizationType::None;
+            let source =
+                KeySources::of(&self.source.view.api).map(|it| it.preferred(has_authorization));
+            required.insert(self.key_from(source.unwrap_or(KeySource::Header)), json!([]));
         }
         required
     }
@@ -127,6 +131,14 @@ impl<'a> Security<'a> {
             required.insert(name, json!(scopes));
         }
         required
+    }
+
+    fn key_from(&mut self, source: KeySource) -> String {
+        if source == KeySource::Header {
+            return self.api_key();
+        }
+        let scheme = || json!({"type": "http", "scheme": source.as_str(), KEY_SCHEME_MARK: true});
+        self.add("gateway", &format!("{KEY_SCHEME}_{source}"), scheme)
     }
 
     fn api_key(&mut self) -> String {

@@ -8,6 +8,7 @@ use super::types::{Reader, Type};
 use crate::description::GATEWAY_PATH;
 use crate::openapi::extensions::AUTHTYPE;
 use turnpike_model::json::{items, members};
+use turnpike_model::key_sources::KEY_SCHEME_MARK;
 use turnpike_model::rest::Verb;
 use turnpike_reference::{self as reference, Reference, resolve};
 
@@ -137,6 +138,7 @@ fn need(scheme: &Value) -> &'static str {
     match (scheme[AUTHTYPE].as_str(), scheme["type"].as_str()) {
         (Some("awsSigv4"), _) => "an AWS signature",
         (Some("cognito_user_pools"), _) => "a token from its user pool",
+        _ if scheme[KEY_SCHEME_MARK] == true => "an API key in `Authorization`",
         (_, Some("http" | "oauth2" | "openIdConnect")) => "a token from a trusted issuer",
         _ if is_key => "an API key",
         _ => "credentials for its authorizer",

@@ -44,12 +44,13 @@ fn check_readings(
         return if folded.bypasses_any(chosen) { Err(too_many()) } else { Ok(()) };
     };
     let own = folded.guard(chosen);
+    let sent = deployed.http.as_ref().map_or(verb.as_str(), |api| api.routed_verb(verb.as_str()));
     for reading in others.iter().map(String::as_str).chain([path]) {
         let routed = match deployed.http {
             Some(_) if reading != path => path::encoded(reading),
             _ => Cow::Borrowed(reading),
         };
-        for verb in implied.into_iter().chain([verb.as_str()]) {
+        for verb in implied.into_iter().chain([sent]) {
             let found = folded.bypassed(chosen, deployed.matching(&routed, verb), reading, verb);
             let mut found = found.into_iter().flatten();
             if let Some(other) = found.find(|it| Some(verb) != implied || own.leaves_head_to(it)) {

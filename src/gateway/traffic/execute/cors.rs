@@ -73,14 +73,17 @@ fn overrides_method(name: &str) -> bool {
 
 /// Gives any response of the API its CORS headers, in place of the integration's.
 #[inline]
-pub(super) fn mark(reply: &mut Reply, context: &Context) {
+pub(super) fn mark(reply: &mut Reply, outcome: &Outcome) {
+    let context = outcome.context();
     let Some(deployed) = context.deployed() else { return };
     if let Some(cors) = &deployed.cors {
         cors.apply(context.head(), &mut reply.headers);
     }
     // A backend that ignores the method would send its data to a caller without a key.
     if deployed.open_preflights.is_some()
-        && reply.status.is_success()
+        && context.key.is_none()
+        && (outcome.is_integrated || reply.status.is_success())
+        && context.method().is_some_and(|method| method.api_key_required)
         && CompiledCors::is_preflight(context.head())
     {
         reply.body = Body::Empty;

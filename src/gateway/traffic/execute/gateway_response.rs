@@ -10,6 +10,7 @@ use http::{HeaderValue, StatusCode};
 
 use super::state::Context;
 use super::transform::sources::Sources;
+use super::transparent;
 use crate::message::Refusal;
 use crate::stage::{CompiledGatewayResponse, TargetKind, accepted};
 use turnpike_http::{Body, FieldValue, Headers, Known, Reply};
@@ -23,6 +24,9 @@ pub(super) fn reword(refusal: Refusal, context: &Context) -> Refusal {
     use GatewayResponseType as Type;
     if !context.kind.is_http() {
         return refusal;
+    }
+    if let Some(limit) = transparent::exceeded_limit(&refusal, context) {
+        return transparent::naming(refusal, &limit);
     }
     let target = context.method().and_then(|method| Some(&method.target()?.kind));
     let status = match (refusal.response, target) {

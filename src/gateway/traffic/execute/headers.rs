@@ -153,6 +153,28 @@ pub(crate) fn forwarded(request: &Head, headers: &mut Headers) {
     });
 }
 
+/// Writes the gateway's own element of `Forwarded` (RFC 7239). `host` is a valid value of `Host`.
+#[inline]
+pub(crate) fn write_forwarded_hop(peer: &Peer, host: &[u8], secure: bool, chain: &mut Vec<u8>) {
+    if let Peer::Address(address) = peer {
+        write_client(*address, chain);
+    }
+    // A port and an IPv6 address have a colon, which a token cannot contain.
+    let quote: &[u8] = if host.contains(&b':') { b"\"" } else { b"" };
+    let scheme: &[u8] = if secure { b";proto=https" } else { b";proto=http" };
+    for part in [b";host=", quote, host, quote, scheme] {
+        chain.extend_from_slice(part);
+    }
+}
+
+/// Writes the parameter `for` of an element of `Forwarded`.
+pub(crate) fn write_client(address: IpAddr, chain: &mut Vec<u8>) {
+    let (start, end) = if address.is_ipv4() { ("for=", "") } else { ("for=\"[", "]\"") };
+    chain.extend_from_slice(start.as_bytes());
+    write_address(address, chain);
+    chain.extend_from_slice(end.as_bytes());
+}
+
 /// `$context.identity.sourceIp`.
 pub(crate) fn source_ip(peer: &Peer) -> String {
     let Peer::Address(address) = peer else { return peer.to_string() };

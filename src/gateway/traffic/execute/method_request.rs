@@ -21,7 +21,7 @@ pub(super) async fn accept(
     outcome: &mut Outcome,
 ) -> Result<Accepted, Refusal> {
     let mut routed = admitted.0;
-    if outcome.is_traced() && outcome.context().grpc.is_none() {
+    if outcome.is_traced() && outcome.context().grpc.is_none() && !routed.stage.is_transparent {
         routed.request.body =
             routed.request.take_body().gathered(SHOWN).await.map_err(Refusal::body)?;
     }

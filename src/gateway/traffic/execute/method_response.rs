@@ -21,6 +21,9 @@ pub(super) fn finish(mapped: Mapped, outcome: &mut Outcome) -> Reply {
     let mut headers = Headers::default();
     if outcome.context().kind.is_http() {
         headers.append_from(&mapped.headers, |name| !is_of_hop(name) && !name.is(Known::Date));
+        if outcome.context().public.is_some() {
+            headers.append_from(&mapped.headers, |name| name.is(Known::Date));
+        }
     } else {
         headers.append_prefixed_from(&mapped.headers, |name| {
             match fate(name.known(), mapped.author) {

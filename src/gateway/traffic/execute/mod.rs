@@ -45,6 +45,7 @@ mod recording;
 mod rendering;
 mod state;
 mod transform;
+mod transparent;
 mod validation;
 
 pub mod invoke;
@@ -85,7 +86,7 @@ pub use monitoring::explain;
 pub use monitoring::monitor::Monitor;
 pub use monitoring::sampler::Sampler;
 pub use monitoring::tracer::Tracer;
-pub use state::{Connection, ConnectionRecord, Owner, PrivateNetwork};
+pub use state::{Connection, ConnectionRecord, NodeCaps, Owner, PrivateNetwork, PublicSite};
 pub(crate) use state::{Cutoff, Grants, Handshake, ResumeRecord, Watch};
 
 /// What a worker remembers of callers, so that it need not look them up for each request.
@@ -137,6 +138,11 @@ impl Execute {
     /// Whether a request comes from an integration of this cluster that may not call private APIs.
     pub(crate) fn excludes(&self, request: &Request) -> bool {
         self.owner.excludes(request)
+    }
+
+    /// Whether a request is for a stage of a transparent API.
+    pub(crate) fn is_transparent(&self, request: &Request) -> bool {
+        endpoint::stage_of(&self.directory, request, None).is_some_and(|it| it.is_transparent)
     }
 
     /// The cluster's name in [`MAPPED_FOR`].
@@ -340,7 +346,7 @@ impl mirror::Worker for Rc<Execute> {
 /// Adds the headers that every response has.
 #[inline]
 fn mark(reply: &mut Reply, outcome: &Outcome) {
-    cors::mark(reply, outcome.context());
+    cors::mark(reply, outcome);
     outcome.mark(reply);
     trial::observe(reply, outcome);
     mirror::observe(reply, outcome);

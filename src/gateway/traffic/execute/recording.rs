@@ -16,7 +16,7 @@ use super::monitoring::access_log::Ending;
 use super::monitoring::monitor::Monitor;
 use super::monitoring::{diagnosis, samples, trial};
 use super::state::{Cutoff, Outcome, Watch};
-use super::{grpc, long_lived};
+use super::{grpc, long_lived, transparent};
 use crate::message::Refusal;
 use turnpike_http::{Body, BodyError, Reply, observe_lengths};
 
@@ -98,6 +98,10 @@ impl Recorded {
     /// begins.
     fn end(&mut self, refusal: Option<Refusal>) {
         let Some(mut outcome) = self.outcome.take() else { return };
+        let refusal = refusal.map(|it| match transparent::exceeded_limit(&it, outcome.context()) {
+            Some(limit) => transparent::naming(it, &limit),
+            None => it,
+        });
         let refusal = refusal.inspect(|refusal| outcome.refused(refusal));
         let (status, length) = match &refusal {
             Some(refusal) => (refusal.status, Some(self.sent)),

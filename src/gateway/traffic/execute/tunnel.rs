@@ -2,17 +2,17 @@
 //! backend switches protocols.
 
 use std::rc::{Rc, Weak};
+use std::time::Duration;
 
 use http::StatusCode;
 use tokio::time::Instant;
 
 use super::monitoring::tunnel_log::TunnelLog;
 use super::state::{Handshake, Outcome, Watch};
-use super::{Execute, domain_name, endpoint};
+use super::{Execute, endpoint, transparent};
 use crate::message::{Refusal, Request};
 use turnpike_http::client::http1::Switched;
 use turnpike_http::{Body, Headers, Known, Presence, Reply};
-use turnpike_model::http::DEFAULT;
 
 /// A handshake that the backend has accepted.
 pub(crate) struct Accepted {
@@ -21,16 +21,16 @@ pub(crate) struct Accepted {
     pub(crate) headers: Headers,
     pub(crate) log: TunnelLog,
     pub(crate) watch: Watch,
+    /// The idle limit, if the API is transparent.
+    pub(crate) idle: Option<Duration>,
+    /// The lifetime, if the API is transparent.
+    pub(crate) lifetime: Option<Duration>,
 }
 
 impl Execute {
     /// Whether a request is for a stage that passes WebSocket connections through.
     pub(crate) fn has_tunnels(&self, request: &Request) -> bool {
-        let mut base_paths = None;
-        let address = domain_name::find(self.directory.names(), request, None, &mut base_paths);
-        let Ok(address) = address else { return false };
-        let find = |name| self.directory.find(&address.api, name);
-        find(address.stage).or_else(|| find(DEFAULT)).is_some_and(|stage| stage.has_tunnels)
+        endpoint::stage_of(&self.directory, request, None).is_some_and(|stage| stage.has_tunnels)
     }
 
     /// Runs all phases. Returns the response instead, unless the backend has accepted.
@@ -71,6 +71,7 @@ impl Execute {
         let watch = self.watch(&mut outcome);
         let mut headers = self.finish(result, &mut outcome).headers;
         headers.remove(Known::WebSocketAccept);
-        Ok(Accepted { backend, headers, log, watch })
+        let (idle, lifetime) = transparent::tunnel_limits(outcome.context()).unzip();
+        Ok(Accepted { backend, headers, log, watch, idle, lifetime })
     }
 }

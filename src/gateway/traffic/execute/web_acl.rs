@@ -19,7 +19,7 @@ use super::transform::compression;
 use crate::message::{Peer, Refusal};
 use crate::stage::{SharedAcl, StageAcl};
 use turnpike_http::{Body, BodyError, Headers, Known, grpc};
-use turnpike_mapping::path::normalized;
+use turnpike_mapping::path::{normalized, normalized_within_segments};
 use turnpike_model::readings::{PathReading, REMEDY};
 use turnpike_waf::{
     Action, CustomResponse, Inspection, Place, Request, Rule, Spellings, WebAcl,
@@ -362,7 +362,9 @@ fn path(located: &Located) -> (Cow<'_, str>, usize) {
     };
     let whole = match form {
         Form::DomainName => {
-            let decoded = is_http.then(|| normalized(sent)).flatten();
+            let keeps_slashes = stage.is_transparent && path.contains("%2F");
+            let normalize = if keeps_slashes { normalized_within_segments } else { normalized };
+            let decoded = is_http.then(|| normalize(sent)).flatten();
             let sent = decoded.as_deref().unwrap_or(sent);
             Cow::Owned(match sent.strip_suffix(rest).unwrap_or_default().trim_matches('/') {
                 "" => ["/", rest].concat(),
@@ -375,7 +377,7 @@ fn path(located: &Located) -> (Cow<'_, str>, usize) {
         {
             Cow::Borrowed(sent)
         }
-        Form::ExecuteApi | Form::Other => Cow::Owned(stage.path_of(&within)),
+        Form::ExecuteApi | Form::Other | Form::StageHost => Cow::Owned(stage.path_of(&within)),
     };
     let prefix = match stage.api_tags.paths {
         PathReading::Any => whole.len().saturating_sub(within.len()),

@@ -26,6 +26,8 @@ struct Origin {
     stage: Option<([String; 2], BehaviorVersion)>,
     logged: Option<String>,
     custom: Option<Arc<CustomResponse>>,
+    body_limit: Option<u64>,
+    is_stalled_upload: bool,
 }
 
 /// What a refusal says: the response for the caller, and the reason for logs.
@@ -78,7 +80,11 @@ impl Refusal {
     }
 
     /// Replaces the status and the message for the caller.
-    pub(crate) fn reworded(mut self, status: StatusCode, message: &'static str) -> Self {
+    pub(crate) fn reworded(
+        mut self,
+        status: StatusCode,
+        message: impl Into<Cow<'static, str>>,
+    ) -> Self {
         (self.0.0.status, self.0.0.message) = (status, message.into());
         self
     }
@@ -261,24 +267,40 @@ impl Refusal {
 
     /// A request body over the limit: 413, in plain text.
     pub fn too_large(limit: u64) -> Self {
-        Self::from(Details {
+        let mut refusal = Self::from(Details {
             response: Some(GatewayResponseType::RequestTooLarge),
             status: StatusCode::PAYLOAD_TOO_LARGE,
             error_type: "RequestTooLargeException",
             message: Cow::Owned(format!("HTTP content length exceeded {limit} bytes.")),
             reason: Cow::Borrowed("the request's body is too long"),
             validation: None,
-        })
+        });
+        refusal.0.1.body_limit = Some(limit);
+        refusal
+    }
+
+    /// The limit that the request's body has exceeded, in bytes.
+    pub(crate) fn body_limit(&self) -> Option<u64> {
+        self.0.1.body_limit
     }
 
     /// A request body that could not be read: it is too long or malformed, or its sender stopped.
     pub fn body(error: BodyError) -> Self {
         match error {
             BodyError::TooLong { limit } => Self::too_large(limit),
-            BodyError::Stalled => Self::bad_request(StatusCode::REQUEST_TIMEOUT, "Request Timeout"),
+            BodyError::Stalled => {
+                let mut refusal = Self::bad_request(StatusCode::REQUEST_TIMEOUT, "Request Timeout");
+                refusal.0.1.is_stalled_upload = true;
+                refusal
+            }
             BodyError::NoMemory => Self::busy(error.to_string()),
             BodyError::Broken(_) => Self::bad_request(StatusCode::BAD_REQUEST, "Bad Request"),
         }
+    }
+
+    /// Whether the caller has stopped sending its body.
+    pub(crate) fn is_stalled_upload(&self) -> bool {
+        self.0.1.is_stalled_upload
     }
 
     /// The message as logs show it. What follows an empty line quotes the request, with its secrets.

@@ -9,6 +9,7 @@ use actix::{
 use serde::Serialize;
 
 use super::api_tags::ApiTags;
+use super::backend_credential;
 use super::cache;
 use super::canary::Side;
 use super::compiled::CarriedOver;
@@ -101,6 +102,9 @@ impl StageActor {
         if let Some((stage, ..)) = &mut compiled {
             stage.api_tags = ApiTags::read(&self.catalog, &stage.api)?;
             stage.stream_lifetime = stage.stream_lifetime.or(stage.api_tags.stream_lifetime);
+            if stage.needs_backend_credential() {
+                stage.backend_credential = backend_credential::read(&self.catalog, &stage.api)?;
+            }
         }
         Ok(compiled)
     }

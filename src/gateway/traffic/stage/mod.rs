@@ -3,6 +3,7 @@
 
 mod actor;
 mod api_tags;
+mod backend_credential;
 mod bucket;
 mod cache;
 mod canary;
@@ -40,10 +41,10 @@ pub use compiled::{
     BinaryTypes, BodyModel, CONNECT, Chosen, CompiledAuthorizer, CompiledAws, CompiledCall,
     CompiledCanary, CompiledCors, CompiledGatewayResponse, CompiledHttp, CompiledIntegration,
     CompiledLambda, CompiledMethod, CompiledMock, CompiledPolicy, CompiledResponse, CompiledRoute,
-    CompiledStage, DISCONNECT, Deployed, GatewayResponses, Host, HttpApi, HttpRoute, HttpTarget,
-    KEY_HEADER, Logging, Mapped, Mappings, MessageModels, Monitoring, Payload, PermissionCache,
-    Required, Rights, Routes, Selector, SideMetrics, StageSettings, TargetKind, TemplateChoice,
-    Unmappable, accepted, media_type, review_methods, review_routes,
+    CompiledStage, DISCONNECT, Deployed, Forwarding, GatewayResponses, Host, HttpApi, HttpRoute,
+    HttpTarget, KEY_HEADER, Logging, Mapped, Mappings, MessageModels, Monitoring, Payload,
+    PermissionCache, Required, Rights, Routes, Selector, SideMetrics, StageSettings, TargetKind,
+    TemplateChoice, Unmappable, accepted, media_type, review_methods, review_routes,
 };
 pub(crate) use copy_budget::CopyBudget;
 pub use directory::Directory;

@@ -7,6 +7,9 @@
 use super::Table;
 use turnpike_model::rest::{PathPart, Verb};
 
+/// Stands for a method without a [`Verb`], which only `ANY` matches. No request can have this name.
+pub(super) const OTHER_METHOD: &str = "(other)";
+
 /// A tree of path segments, with a `T` for each method.
 #[derive(Debug)]
 pub struct Router<T> {
@@ -124,7 +127,8 @@ impl<T> Router<T> {
     ) -> Option<Found<'r, T>> {
         let path = path.trim_start_matches('/');
         let mut parameters = Vec::new();
-        let verb = Verb::parse(verb).filter(|verb| *verb != Verb::Any)?;
+        let known = Verb::parse(verb).filter(|verb| *verb != Verb::Any);
+        let verb = known.or_else(|| (verb == OTHER_METHOD).then_some(Verb::Any))?;
         let rest = (!path.is_empty()).then_some(path);
         let method = self.root.find(rest, verb, is_known, &mut parameters)?;
         parameters.reverse();

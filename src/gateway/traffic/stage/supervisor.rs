@@ -15,6 +15,7 @@ use turnpike_cluster::{Changed, WatchError};
 
 use super::actor::{Close, Compile, Flush, Observe, Observed, StageActor};
 use super::api_tags::ApiTags;
+use super::backend_credential;
 use super::directory::Directory;
 use super::domain_names::BasePaths;
 use super::private_access::PrivateAccess;
@@ -122,6 +123,8 @@ impl StageSupervisor {
                 self.refresh_tags(&api).await;
             } else if let Some(id) = keys::parse_certificate(key) {
                 self.refresh_certificate(id).await;
+            } else if key.starts_with(keys::parameters::<()>().as_str()) {
+                self.refresh_credential(key).await;
             } else if key == origins.as_str()
                 || key == throttling.as_str() && self.throttles.reload(&self.catalog)
             {
@@ -234,6 +237,16 @@ impl StageSupervisor {
                 "failed to find the stages that use a certificate; they keep the previous one"
             ),
         }
+    }
+
+    /// Recompiles the stages whose backend's credential is the parameter with this key.
+    async fn refresh_credential(&mut self, key: &str) {
+        let stages = self.actors.keys().filter(|(api, stage)| {
+            let served = self.directory.find(api.as_str(), stage.as_str());
+            served.is_some_and(|it| it.needs_backend_credential())
+                && backend_credential::has_key(api, key)
+        });
+        self.compile_all(stages.cloned().collect::<Vec<_>>()).await;
     }
 
     /// Tells a stage that its caches may have been flushed.

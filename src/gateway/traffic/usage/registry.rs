@@ -17,7 +17,7 @@ use super::cluster_host::{ClusterHost, ClusterLedger, PrepareRemoval};
 use super::days::calendar::Calendar;
 use super::days::open_day;
 use super::host::{Host, has_plans};
-use super::keys::key_access::{KeyAccess, PlanKey};
+use super::keys::key_access::{KeyAccess, PlanKey, PresentedKey};
 use super::keys::key_lookup::{Found, find};
 use super::keys::last_use::{self, KeyUses, UseTracker};
 use super::limits::Limits;
@@ -127,7 +127,8 @@ impl PlanRegistry {
         stage: &StageName,
     ) -> Result<Option<Arc<KeyAccess>>, turnpike_catalog::Error> {
         let before = self.shared.changes.load(Ordering::Acquire);
-        let Some(Found { key, linked, plans, is_of_customer }) = find(&self.shared.ledger, value)?
+        let Some(Found { key, linked, plans, is_of_customer, customer }) =
+            find(&self.shared.ledger, value)?
         else {
             return Ok(None);
         };
@@ -136,7 +137,8 @@ impl PlanRegistry {
         };
         let link = linked.as_ref().map(|linked| (linked.id.clone(), key));
         let tracker = is_of_customer.then(|| UseTracker::new(&self.shared.uses));
-        let access = plan_key.grant(limits, HolderValue::shown(value), linked, tracker, api, stage);
+        let key = PresentedKey { value: HolderValue::shown(value), customer, linked, tracker };
+        let access = plan_key.grant(limits, key, api, stage);
         // The link is noted after the grant, so a change that removes the note revokes the access.
         if let Some((linked, account)) = link {
             self.shared.links.lock().insert(linked, account);

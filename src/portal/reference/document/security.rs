@@ -5,6 +5,7 @@ use serde_json::Value;
 use super::parameter::Location;
 use crate::schema::resolve;
 use turnpike_model::json::{items, text};
+use turnpike_model::key_sources::{KEY_SCHEME_MARK, KeySource};
 
 /// Maximum number of scopes that are read for one scheme.
 const MAX_SCOPES: usize = 32;
@@ -14,6 +15,8 @@ const MAX_SCOPES: usize = 32;
 pub enum Credential<'a> {
     /// An API key of a usage plan, in the `x-api-key` header.
     ApiKey,
+    /// An API key of a usage plan, in the `Authorization` header.
+    ApiKeyIn(KeySource),
     /// A token in the named header, query parameter or cookie.
     Token(Location, &'a str),
     /// `Authorization: Bearer`.
@@ -49,6 +52,12 @@ impl<'a> Scheme<'a> {
             ("apiKey", Some(Location::Header)) if is("name", "x-api-key") => Credential::ApiKey,
             // Exports name the header `Unused` if an authorizer has no single identity header.
             ("apiKey", Some(location)) if field != "Unused" => Credential::Token(location, field),
+            ("http", _)
+                if scheme[KEY_SCHEME_MARK] == true
+                    && let Some(source) = KeySource::parse(text(&scheme["scheme"])) =>
+            {
+                Credential::ApiKeyIn(source)
+            }
             ("http", _) if is("scheme", "basic") => Credential::Basic,
             ("http", _) if is("scheme", "bearer") => Credential::Bearer,
             ("oauth2" | "openIdConnect", _) => Credential::Bearer,

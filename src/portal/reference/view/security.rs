@@ -4,6 +4,7 @@ use maud::{Markup, html};
 
 use super::parts::{Section, label};
 use crate::document::{Credential, Location, Scheme};
+use turnpike_model::key_sources::KeySource;
 
 impl Section<'_> {
     /// The alternative ways to authenticate, or nothing for an open operation.
@@ -45,6 +46,10 @@ fn instruction(credential: Credential<'_>) -> Markup {
     html! {
         @match credential {
             Credential::ApiKey => { "Send your API key in the " code { "x-api-key" } " header." }
+            Credential::ApiKeyIn(KeySource::Basic) => {
+                "Send your API key as the password of HTTP Basic authentication, with any user name."
+            }
+            Credential::ApiKeyIn(_) => { "Send your API key as " code { "Authorization: Bearer" } "." }
             Credential::Token(location, name) => {
                 "Send your token in the " code { (label(name)) } " " (location.as_str())
                 @if location == Location::Query { " parameter" } "."

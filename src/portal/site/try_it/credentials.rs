@@ -8,6 +8,7 @@ use crate::failure::{Failure, Result};
 use crate::session::Reader;
 use crate::visit::Visit;
 use turnpike_mapping::query::encoded;
+use turnpike_model::key_sources::KeySource;
 use turnpike_model::portal::EndpointPage;
 use turnpike_model::rest::UsagePlan;
 use turnpike_reference::request::Request;
@@ -24,6 +25,8 @@ const OWN_KEY: &str = "key";
 pub(super) struct Credentials {
     /// The keys that the customer can choose from, newest first. Their values stay on the server.
     keys: Vec<CustomerKey>,
+    /// How the API takes its keys, if the method requires one.
+    key_source: Option<KeySource>,
     /// The values that the reader must type.
     typed: Vec<(Location, String)>,
     /// Whether the reader needs a key, and can get one from a plan on offer.
@@ -44,7 +47,8 @@ impl Credentials {
             let offers = visit.sales.offers(&visit.site.portal).unwrap_or_default();
             all.suggests_plan =
                 all.keys.is_empty() && offers.iter().any(|it| covers(&it.plan, page));
-            all.ask_for(Location::Header, API_KEY);
+            let source = *all.key_source.insert(required.key_source.unwrap_or(KeySource::Header));
+            all.ask_for(Location::Header, source.header());
         }
         required.headers.iter().for_each(|name| all.ask_for(Location::Header, name));
         required.query.iter().for_each(|name| all.ask_for(Location::Query, name));
@@ -52,7 +56,7 @@ impl Credentials {
             match scheme.credential {
                 Credential::ApiKey => all.ask_for(Location::Header, API_KEY),
                 Credential::Token(location, name) => all.ask_for(location, name),
-                Credential::Bearer | Credential::Basic => {
+                Credential::ApiKeyIn(_) | Credential::Bearer | Credential::Basic => {
                     all.ask_for(Location::Header, AUTHORIZATION)
                 }
                 Credential::Signature | Credential::Unspecified => {}
@@ -69,9 +73,14 @@ impl Credentials {
 
     /// Returns `true` if a credential fills this parameter, so that the form needs no other field.
     pub(super) fn supplies(&self, location: Location, name: &str) -> bool {
-        let is_key = location == Location::Header && name.eq_ignore_ascii_case(API_KEY);
-        (is_key && !self.keys.is_empty())
+        (self.source_at(location, name).is_some() && !self.keys.is_empty())
             || self.typed.iter().any(|it| it.0 == location && it.1.eq_ignore_ascii_case(name))
+    }
+
+    /// The source of API keys, if this parameter carries the key.
+    fn source_at(&self, location: Location, name: &str) -> Option<KeySource> {
+        self.key_source
+            .filter(|it| location == Location::Header && name.eq_ignore_ascii_case(it.header()))
     }
 
     /// The form's fields, with the values that were posted.
@@ -101,10 +110,11 @@ impl Credentials {
             }
             @for (location, name) in &self.typed {
                 @let field = field(*location, name);
+                @let hint = self.source_at(*location, name).map_or("Bearer …", |_| "Your API key");
                 label {
                     span { code { (name) } " " span .muted { (location.as_str()) } }
                     input type="password" name=(field) value=[form.last(&field)] autocomplete="off"
-                        placeholder=[name.eq_ignore_ascii_case(AUTHORIZATION).then_some("Bearer …")];
+                        placeholder=[name.eq_ignore_ascii_case(AUTHORIZATION).then_some(hint)];
                 }
             }
         }
@@ -115,7 +125,14 @@ impl Credentials {
         let form = visit.request.form();
         for (location, name) in &self.typed {
             if let Some(value) = form.last(&field(*location, name)).filter(|it| !it.is_empty()) {
-                request.add(*location, name, value.trim())?;
+                // A reader may type the key alone, or the whole value of `Authorization`.
+                let source =
+                    self.source_at(*location, name).filter(|_| !value.trim().contains(' '));
+                request.add(
+                    *location,
+                    name,
+                    &source.unwrap_or(KeySource::Header).value(value.trim()),
+                )?;
             }
         }
         let Some(chosen) = form.last(OWN_KEY) else { return Ok(()) };
@@ -127,7 +144,8 @@ impl Credentials {
         let reader = Reader::find(visit.jar(), &visit.sales, &visit.site.publication);
         let customer = reader.ok_or_else(Failure::forged)?.customer;
         let value = visit.sales.key_value(&visit.site.portal, &customer.id, &key.id)?;
-        Ok(request.add(Location::Header, API_KEY, &value)?)
+        let source = self.key_source.unwrap_or(KeySource::Header);
+        Ok(request.add(Location::Header, source.header(), &source.value(&value))?)
     }
 }
 

@@ -5,7 +5,6 @@
 use serde_json::{Map, Value, json};
 
 use super::{Dialect, Documentation, Extensions, Options, Problem, Subject};
-use crate::definition::integrations::DEFAULT_HTTP_TIMEOUT;
 use crate::openapi::dialect::operation_key;
 use crate::openapi::extensions::{
     AUTHORIZER, AUTHTYPE, CORS, IMPORT_EXPORT_VERSION, INTEGRATION, INTEGRATIONS, TAG_VALUE,
@@ -16,7 +15,7 @@ use turnpike_model::http::{
     Authorizer, DEFAULT, IntegrationResponse, Route, RouteKey, Snapshot, SnapshotIntegration,
 };
 use turnpike_model::id::StageName;
-use turnpike_model::rest::Passthrough;
+use turnpike_model::rest::{DEFAULT_HTTP_TIMEOUT, Passthrough};
 
 /// The document of an API that callers reach at `endpoint`, with all extensions or without them.
 pub(crate) fn document(

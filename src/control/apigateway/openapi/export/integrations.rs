@@ -2,10 +2,10 @@
 
 use serde_json::{Map, Value, json};
 
-use crate::definition::integrations::DEFAULT_TIMEOUT;
 use turnpike_control::wire::Members;
 use turnpike_model::rest::{
-    ConnectionType, Integration, IntegrationResponse, SnapshotResource, Templates, TransferMode,
+    ConnectionType, DEFAULT_TIMEOUT, Integration, IntegrationResponse, SnapshotResource, Templates,
+    TransferMode,
 };
 
 /// The response without a pattern, by the name that the extension has for it.

@@ -64,8 +64,11 @@ pub(super) async fn look(accepted: Accepted, outcome: &mut Outcome) -> Result<Fo
     let is_call = context.grpc.is_some() && context.head().method == Method::POST;
     let is_stream = matches!(&accepted.routed.method.integration, CompiledIntegration::Http(http)
         if http.proxy && (outcome.is_handshake() || is_call && http.via.is_some()));
-    let Some(key) = variants::key(policy, context).filter(|_| !outcome.is_copy && !is_stream)
-    else {
+    // Search servers read a query from the body of a `GET`, which is not a part of the key.
+    let has_query_body =
+        context.public.is_some() && accepted.routed.request.body.length() != Some(0);
+    let is_cacheable = !outcome.is_copy && !is_stream && !has_query_body;
+    let Some(key) = variants::key(policy, context).filter(|_| is_cacheable) else {
         return Ok(Found::Nothing(accepted, None));
     };
     let (key, is_sampled) = in_rollout(key, context);
@@ -239,6 +242,10 @@ pub(super) async fn keep(
     }
     let Some(ttl) = lifetime(reply, policy, outcome) else { return Ok(()) };
     let Some(variant) = variants::of(reply, policy, outcome) else { return Ok(()) };
+    // A transparent API must not hold back the pieces of a stream.
+    if outcome.context().public.is_some() && reply.body.length().is_none() {
+        return Ok(());
+    }
     // Without room to gather it, the response is streamed.
     let longest = reply.body.length().unwrap_or(MAX_CACHED_BODY).min(MAX_CACHED_BODY) as usize;
     let holder = outcome.context().head().holder();

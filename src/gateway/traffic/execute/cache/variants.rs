@@ -13,6 +13,7 @@ use crate::execute::transform::sources::Sources;
 use crate::stage::{CachePolicy, CachedResponse, CompiledIntegration, Variant, cache_key};
 use turnpike_http::{Known, Reply};
 use turnpike_mapping::parameters::{Source, Target};
+use turnpike_model::key_sources::{CUSTOMER_HEADER, KEY_ID_HEADER};
 
 /// The request headers that can cause the statuses 206, 304, 412 and 416.
 const CONDITIONS: [&str; 6] =
@@ -28,6 +29,8 @@ pub(super) fn key(policy: &CachePolicy, context: &Context) -> Option<Arc<str>> {
         let method = (head.method != Method::GET).then(|| head.method.to_string());
         return Some(policy.key(values.chain(method)));
     }
+    // The backend of a transparent API makes its links from the public address.
+    let values = values.chain(context.public.as_ref().map(|public| public.url()));
     (head.method == Method::GET)
         .then(|| policy.key(values.chain(head.uri.query().map(str::to_owned))))
 }
@@ -132,7 +135,9 @@ fn sources_of(names: &[&str], context: &Context) -> Vec<Source> {
     });
     let address = is_named("x-forwarded-for").then(|| Source::Context("identity.sourceIp".into()));
     let sent = names.iter().map(|name| Source::HeaderAll((*name).to_owned()));
-    sent.chain(mapped).chain(address).collect()
+    let names_key = is_named(KEY_ID_HEADER) || is_named(CUSTOMER_HEADER);
+    let key = names_key.then(|| Source::Context("identity.apiKeyId".into()));
+    sent.chain(mapped).chain(address).chain(key).collect()
 }
 
 /// Whether `Accept` decides between a binary body and its Base64 form.

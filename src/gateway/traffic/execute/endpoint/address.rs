@@ -5,6 +5,8 @@
 //! `/restapis/{api}/{stage}/_user_request_/{path}`. An operator can give each API a name below a
 //! domain, and so the form `http://{api}.{domain}/{stage}/{path}`. Custom domain names have forms
 //! of their own: see [`BasePaths`](crate::stage::BasePaths).
+//!
+//! In both forms with a host, `{api}-{stage}` names the root of a transparent API's stage.
 
 use std::borrow::Cow;
 
@@ -26,8 +28,14 @@ pub struct Address<'a> {
 }
 
 /// Reads an invoke URL whose host is neither AWS's nor a custom domain name.
-pub(crate) fn of_other<'a>(names: &DomainNames, host: &str, path: &'a str) -> Option<Address<'a>> {
-    of_path(path).or_else(|| {
+pub(crate) fn of_other<'a>(
+    names: &DomainNames,
+    host: &'a str,
+    path: &'a str,
+) -> Option<Address<'a>> {
+    // All paths of a stage's own host are the backend's.
+    let of_stage = names.api_of(host).and_then(|_| of_stage_host(host, path));
+    of_stage.or_else(|| of_path(path)).or_else(|| {
         let api = Cow::Owned(names.api_of(host)?);
         let (stage, path) = first_segment(path);
         Some(Address { api, stage, path, form: Form::Other })
@@ -41,9 +49,22 @@ pub fn find<'a>(host: &'a str, path: &'a str) -> Option<Address<'a>> {
 
 /// Reads an invoke URL whose host names the API.
 pub(crate) fn of_host<'a>(host: &'a str, path: &'a str) -> Option<Address<'a>> {
-    let api = api_of_host(host)?;
+    let mut api = Cow::Borrowed(label_of_host(host)?);
+    if api.bytes().any(|byte| byte.is_ascii_uppercase() || byte == b'-') {
+        if let Some(address) = of_stage_host(host, path) {
+            return Some(address);
+        }
+        api = Cow::Owned(api.to_ascii_lowercase());
+    }
     let (stage, path) = first_segment(path);
     Some(Address { api, stage, path, form: Form::ExecuteApi })
+}
+
+/// Reads a URL whose host begins with `{api}-{stage}`.
+#[inline(never)]
+fn of_stage_host<'a>(host: &'a str, path: &'a str) -> Option<Address<'a>> {
+    let (api, stage) = host.split('.').next()?.split_once('-')?;
+    Some(Address { api: Cow::Owned(api.to_ascii_lowercase()), stage, path, form: Form::StageHost })
 }
 
 /// Reads an invoke URL whose path names the API.
@@ -62,15 +83,14 @@ pub(crate) fn of_path(path: &str) -> Option<Address<'_>> {
     Some(Address { api: Cow::Borrowed(api), stage, path, form: Form::Other })
 }
 
-/// The API's ID in a host like `abc.execute-api.example.com`, or in a function URL's host.
-fn api_of_host(host: &str) -> Option<Cow<'_, str>> {
+/// The first label of a host like `abc.execute-api.example.com`, or in a function URL's host.
+fn label_of_host(host: &str) -> Option<&str> {
     let mut labels = host.as_bytes().split(|byte| *byte == b'.');
     let api = &host[..labels.next()?.len()];
     if !labels.next()?.eq_ignore_ascii_case(b"execute-api") && !host.ends_with(OF_FUNCTIONS) {
         return None;
     }
-    let lower = api.bytes().any(|byte| byte.is_ascii_uppercase());
-    Some(if lower { Cow::Owned(api.to_ascii_lowercase()) } else { Cow::Borrowed(api) })
+    Some(api)
 }
 
 #[cfg(test)]

@@ -6,15 +6,17 @@ pub(crate) mod domain_name;
 mod target;
 
 use std::rc::Rc;
+use std::sync::Arc;
 
 use http::StatusCode;
 
 use super::ambiguity;
 use super::backends::Limits;
 use super::monitoring::trial;
-use super::state::{ApiKind, Context, Form, Located, Outcome};
+use super::state::{ApiKind, Context, Form, Located, NamedStage, Outcome};
+use super::transparent;
 use crate::message::{Refusal, Request};
-use crate::stage::{CompiledStage, Directory, Side};
+use crate::stage::{BasePaths, CompiledStage, Directory, Side};
 use address::Address;
 use turnpike_http::Known;
 use turnpike_mapping::path::normalized;
@@ -36,6 +38,9 @@ const TRUSTED: [Known; 8] = [
     Known::TraceId,
 ];
 
+/// Maximum length of all header fields of a request to a transparent API, in bytes.
+const MAX_TRANSPARENT_HEADERS: usize = 64 << 10;
+
 /// Finds the API and the stage of a request. What is too long, or could be read in two ways, is
 /// refused first, so that nothing else reads it. `connection` is the ID of the WebSocket connection
 /// that the request asks for, if it does.
@@ -46,32 +51,33 @@ pub(super) fn locate(
     connection: Option<&ConnectionId>,
     outcome: &mut Outcome,
 ) -> Result<Located, Refusal> {
-    check_form(limits, &request).map_err(|it| attribute(it, directory, &request, outcome))?;
+    if let Err(refusal) = check_form(limits, &request) {
+        reconsider(refusal, directory, &request, outcome)?;
+    }
     let mut base_paths = None;
     let context: &Context = outcome.context();
     let address = domain_name::find(directory.names(), &request, Some(context), &mut base_paths)?;
-    let ((stage, path), form) = (find_stage(directory, &address, outcome)?, address.form);
-    if let Some(base_paths) = base_paths {
-        if base_paths.private().is_some() {
-            domain_name::check_private(&stage)?;
-        }
-        ambiguity::check_base_path(directory, &base_paths, &stage, &request).map_err(|it| {
-            it.at_stage(stage.api.as_str(), stage.name.as_str(), stage.base.behavior)
-        })?;
-        // As AWS does it (docs/internals/aws/requests.md#headers).
-        if base_paths.has_levels() {
-            request.head_mut().headers.spell_small();
-        }
-        // Verified by the trust store of this very domain name.
-        if let Some(client) = request.client.clone().filter(|_| base_paths.needs_certificate()) {
-            outcome.context_mut().client = Some(client);
-        }
-        outcome.context_mut().domain = Some(base_paths);
-    }
+    let ((stage, mut path), form) = (find_stage(directory, &address, outcome)?, address.form);
     let side = match connection.filter(|_| stage.base.routes.is_some()) {
         Some(id) => stage.side_of_connection(id),
         None => stage.side_of(&request),
     };
+    if stage.is_transparent {
+        let path_length = length_within(&stage, &address, request.uri.path());
+        let named =
+            NamedStage { api: stage.api.as_str(), stage: stage.name.as_str(), form, path_length };
+        let unchanged = transparent::enter(&mut request, &named, outcome);
+        // While a rollout makes an API transparent, the other side routes as it did before.
+        if stage.deployed(side).transparency().is_some()
+            || stage.needs_caller()
+            || form == Form::StageHost
+        {
+            path = unchanged;
+        }
+    }
+    if let Some(base_paths) = base_paths {
+        enter_domain(directory, base_paths, &stage, &mut request, outcome)?;
+    }
     if request.headers.has(Known::Mirror) || request.headers.has_odd_name(b"x") {
         remove_forged(&mut request);
     }
@@ -84,13 +90,53 @@ pub(super) fn locate(
         return Err(refusal.at_stage(stage.api.as_str(), stage.name.as_str(), stage.base.behavior));
     }
     // At AWS the part that names the API is never a part of the caller's path.
-    let shown = (form == Form::Other).then(|| Rc::clone(&path));
+    let shown = matches!(form, Form::Other | Form::StageHost).then(|| Rc::clone(&path));
     outcome.context_mut().located(&stage, side, shown);
     // A gRPC stream gets its limit where it is read or forwarded.
     if outcome.context().grpc.is_none() || request.body.length().is_some() {
-        request.body.bound(limits.body).map_err(Refusal::body)?;
+        request
+            .body
+            .bound(transparent::body_limit(outcome.context(), limits.body))
+            .map_err(Refusal::body)?;
     }
     Ok(Located { request, stage, side, path, form })
+}
+
+/// Applies the rules of the custom domain name through which a request reaches a stage.
+#[inline(always)]
+fn enter_domain(
+    directory: &Directory,
+    base_paths: Local<BasePaths>,
+    stage: &CompiledStage,
+    request: &mut Request,
+    outcome: &mut Outcome,
+) -> Result<(), Refusal> {
+    if base_paths.private().is_some() {
+        domain_name::check_private(stage)?;
+    }
+    ambiguity::check_base_path(directory, &base_paths, stage, request)
+        .map_err(|it| it.at_stage(stage.api.as_str(), stage.name.as_str(), stage.base.behavior))?;
+    // As AWS does it (docs/internals/aws/requests.md#headers).
+    if base_paths.has_levels() && !stage.is_transparent {
+        request.head_mut().headers.spell_small();
+    }
+    // Verified by the trust store of this very domain name.
+    if let Some(client) = request.client.clone().filter(|_| base_paths.needs_certificate()) {
+        outcome.context_mut().client = Some(client);
+    }
+    outcome.context_mut().domain = Some(base_paths);
+    Ok(())
+}
+
+/// The length of the end of a path that is within the stage, in bytes.
+#[inline(never)]
+fn length_within(stage: &CompiledStage, address: &Address<'_>, sent: &str) -> usize {
+    if stage.name.as_str() == address.stage {
+        return address.path.len();
+    }
+    // The default stage has no segment, so the path begins with what the address took for one.
+    let before = &sent[..sent.len().saturating_sub(address.stage.len() + address.path.len())];
+    sent.len() - before.trim_end_matches('/').len()
 }
 
 /// Backends must be able to trust the header that marks a mirrored request. Nor may a header that the
@@ -112,6 +158,10 @@ fn find_stage(
 ) -> Result<(Local<CompiledStage>, Rc<str>), Refusal> {
     let Address { api, stage: name, path, form } = address;
     let found = match directory.find_locally(api, name) {
+        found if *form == Form::StageHost => {
+            let missing = || Refusal::forbidden("the host names no stage of a transparent API");
+            Some((found.filter(|stage| stage.is_transparent).ok_or_else(missing)?, String::new()))
+        }
         Some(stage) if stage.base.http.is_none() => return Ok((stage, Rc::from(*path))),
         Some(stage) => Some((stage, [if path.starts_with('/') { "" } else { "/" }, path].concat())),
         None => {
@@ -131,31 +181,41 @@ fn find_stage(
     Ok((stage, normalized(&path).unwrap_or(path).into()))
 }
 
-/// Attributes a malformed request to its stage. An HTTP API rejects it in its own format.
+/// The stage that a request names, before any check.
+pub(super) fn stage_of(
+    directory: &Directory,
+    request: &Request,
+    context: Option<&Context>,
+) -> Option<Arc<CompiledStage>> {
+    let mut base_paths = None;
+    let address = domain_name::find(directory.names(), request, context, &mut base_paths).ok()?;
+    directory.find(&address.api, address.stage).or_else(|| directory.find(&address.api, DEFAULT))
+}
+
+/// Accepts a request that only AWS's rules reject, if its API is transparent. Otherwise, attributes
+/// the refusal to its stage. An HTTP API rejects the request in its own format.
 #[cold]
-fn attribute(
+fn reconsider(
     refusal: Refusal,
     directory: &Directory,
     request: &Request,
     outcome: &mut Outcome,
-) -> Refusal {
+) -> Result<(), Refusal> {
     let mut base_paths = None;
     let context: &Context = outcome.context();
     let Ok(address) = domain_name::find(directory.names(), request, Some(context), &mut base_paths)
     else {
-        return refusal;
+        return Err(refusal);
     };
     if directory.is_http_api(&address.api) {
         outcome.context_mut().kind = ApiKind::Http;
     }
     // A second call of `find_stage` would keep it from being inlined in the path of all requests.
-    let find = |name| directory.find(&address.api, name);
-    match find(address.stage).or_else(|| find(DEFAULT)) {
-        Some(stage) => {
-            refusal.at_stage(stage.api.as_str(), stage.name.as_str(), stage.base.behavior)
-        }
-        None => refusal,
-    }
+    let Some(stage) = stage_of(directory, request, Some(outcome.context())) else {
+        return Err(refusal);
+    };
+    let result = if stage.is_transparent { check_transparent(request) } else { Err(refusal) };
+    result.map_err(|it| it.at_stage(stage.api.as_str(), stage.name.as_str(), stage.base.behavior))
 }
 
 /// Refuses callers who come by an address, or from a network, that a side of the stage is closed
@@ -194,16 +254,30 @@ fn check_form(limits: &Limits, request: &Request) -> Result<(), Refusal> {
         return Err(Refusal::url_too_long());
     }
     if request.headers.wire_size() > limits.headers {
-        return Err(Refusal::bad_request(
-            StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE,
-            "Request header fields too large",
-        ));
+        return Err(headers_too_large());
     }
     let has_one_reading = request.uri.has_plain_path() || is_path(request.uri.path());
     if !has_one_reading || !request.uri.query().is_none_or(target::is_query) {
         return Err(Refusal::bad_request(StatusCode::BAD_REQUEST, "Bad Request"));
     }
     Ok(())
+}
+
+/// Like [`check_form`], for a transparent API. The server's own limit applies to the URL.
+fn check_transparent(request: &Request) -> Result<(), Refusal> {
+    if request.headers.wire_size() > MAX_TRANSPARENT_HEADERS {
+        return Err(headers_too_large());
+    }
+    // Browsers send these characters unescaped, and none of them separates segments.
+    if !is_path(&request.uri.path().replace(['|', '^', '{', '}'], "_")) {
+        return Err(Refusal::bad_request(StatusCode::BAD_REQUEST, "Bad Request"));
+    }
+    Ok(())
+}
+
+fn headers_too_large() -> Refusal {
+    let status = StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE;
+    Refusal::bad_request(status, "Request header fields too large")
 }
 
 /// Refuses requests to WebSocket APIs that don't ask for a connection

@@ -11,12 +11,17 @@ use crate::execute::Backends;
 use crate::execute::failures::refuse;
 use crate::execute::monitoring::log_lines;
 use crate::execute::state::{Context, Outcome, Routed};
+use crate::execute::transparent;
 use crate::message::{Head, Peer, Refusal};
 use crate::stage::{CompiledHttp, CompiledIntegration, TargetKind};
 use turnpike_http::client::http1::{self, Exchange};
 use turnpike_http::{Body, Known};
 use turnpike_model::rest::behavior::Difference;
 use turnpike_observe::per_thread::Local;
+
+const NO_CREDENTIAL: &str = "the backend rejected a caller whose Authorization had the API key; give \
+    the backend a valid credential with `turnpike import --backend-credential-file`, or let callers \
+    send the key as x-api-key";
 
 /// Makes the call. Unless the integration streams, a response without a length is read whole, so
 /// that one that breaks off is an error and not a truncated success.
@@ -48,14 +53,17 @@ pub(super) async fn call(
             || routed.request.headers.has(Known::Upgrade)
         {
             let parts = (&mut *call, &mut exchange);
-            Box::pin(protocol::choose(parts, http.proxy, group.as_deref(), backends, outcome))
-                .await?;
+            Box::pin(protocol::choose(parts, http, group.as_deref(), backends, outcome)).await?;
         }
     }
-    exchange.consume_body();
     exchange.holder = routed.request.holder();
     exchange.is_copy = outcome.is_copy;
-    exchange.caller = outcome.caller.take();
+    if outcome.context().public.is_some() {
+        transparent::begin_exchange(call, &mut exchange, outcome)?;
+    } else {
+        exchange.consume_body();
+        exchange.caller = outcome.caller.take();
+    }
     exchange.attempts = outcome.is_traced().then(RefCell::default);
     let result = backends.integrations.exchange(call, &mut exchange, started).await;
     outcome.integration_latency = Some(exchange.ended() - started);
@@ -67,6 +75,12 @@ pub(super) async fn call(
     let mut answer = result.map_err(|error| refuse(error).at_backend(&call.origin.authority))?;
     if let Some(extension) = &exchange.extension {
         protocol::conclude(extension, &mut answer, group.as_deref(), outcome);
+    }
+    if outcome.context().public.is_some() {
+        transparent::correct_locations(&mut answer.headers, call, &exchange, outcome.context());
+        if answer.status == 401 && outcome.had_key_in_authorization {
+            outcome.relay.get_or_insert_default().advice = Some(NO_CREDENTIAL);
+        }
     }
     if matches!(answer.body, Body::Stream { .. }) {
         outcome.integration_status = Some(answer.status);

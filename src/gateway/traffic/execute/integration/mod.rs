@@ -9,6 +9,7 @@ pub(super) mod service;
 use std::rc::Rc;
 
 use bytes::Bytes;
+use http::StatusCode;
 use tokio::time::Instant;
 
 use super::Backends;
@@ -17,6 +18,7 @@ use super::integration_response::streamed_answer;
 use super::monitoring::explain::SHOWN;
 use super::monitoring::log_lines;
 use super::state::{Answer, Answered, Call, Mapped, Outcome, Prepared, Routed};
+use super::transparent;
 use crate::integration::lambda::{FUNCTION_ERROR, Invocation, MAX_PAYLOAD};
 use crate::message::Refusal;
 use turnpike_http::Body;
@@ -48,9 +50,14 @@ pub(super) async fn call(
         Call::Lambda(invocation, shown) => {
             Answer::Lambda(Box::pin(invoke(*invocation, shown, backends, outcome)).await?)
         }
-        Call::Http(mut call) => {
-            Answer::Http(endpoint::call(&mut call, &routed, backends, outcome).await?)
-        }
+        Call::Http(mut call) => loop {
+            let answer = endpoint::call(&mut call, &routed, backends, outcome).await?;
+            if answer.status != StatusCode::MISDIRECTED_REQUEST
+                || !transparent::fall_back_to_own_host(&mut call, outcome)
+            {
+                break Answer::Http(answer);
+            }
+        },
         Call::Aws(call) => {
             let started = Instant::now();
             let result = Box::pin(service::call(*call, &routed, backends, outcome)).await;

@@ -2,17 +2,22 @@
 //! request to any target.
 
 use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
 
 use http::Method;
 
 use crate::balancers::Group;
 use crate::execute::Backends;
-use crate::execute::state::Outcome;
+use crate::execute::state::{Context, Outcome};
+use crate::execute::transparent;
 use crate::message::Refusal;
+use crate::stage::CompiledHttp;
 use turnpike_http::client::EndpointTls;
 use turnpike_http::client::http1::{Answer, Call, Exchange, Extension, Protocol};
-use turnpike_http::{Body, FieldValue, Known};
+use turnpike_http::{Body, FieldValue, Known, grpc};
 use turnpike_model::balancer::ProtocolVersion;
+use turnpike_model::rest::behavior::Difference;
 
 const NO_TUNNEL: &str = "a WebSocket handshake was forwarded as a plain request; to pass the \
     connection through, set the stage tag websocket-passthrough=on, and use an HTTP_PROXY \
@@ -25,7 +30,7 @@ const NO_CALL: &str = "a plain request was forwarded to a gRPC pool; a call need
 /// Adapts the call and its exchange to the caller's protocol and to the target group.
 pub(super) async fn choose(
     (call, exchange): (&mut Call, &mut Exchange),
-    is_proxy: bool,
+    http: &CompiledHttp,
     group: Option<&Group>,
     backends: &Backends,
     outcome: &mut Outcome,
@@ -36,7 +41,7 @@ pub(super) async fn choose(
     let mut protocol = if version.is_default() { Protocol::Http1 } else { Protocol::Http2 };
     let handshake = outcome.relay.as_mut().and_then(|relay| relay.handshake.take());
     if let Some(handshake) = handshake
-        .filter(|_| is_proxy && call.method == Method::GET && version != ProtocolVersion::Grpc)
+        .filter(|_| http.proxy && call.method == Method::GET && version != ProtocolVersion::Grpc)
     {
         // Rollouts skip a throttled request only if it has not reached an integration.
         handshake.rate.await.inspect_err(|_| outcome.is_integrated = false)?;
@@ -48,18 +53,15 @@ pub(super) async fn choose(
     } else if request.headers.lists(Known::Upgrade, "websocket") && !context.kind.is_websocket() {
         advise(NO_TUNNEL, outcome);
     } else if let Some(grpc) = &context.grpc {
-        if version.is_default() || !is_proxy || call.method != Method::POST {
+        // Without a pool, nothing states the backend's protocol, so a transparent API keeps the caller's.
+        let speaks_http2 = !version.is_default() || http.forwarding.is_some() && group.is_none();
+        if !speaks_http2 || !http.proxy || call.method != Method::POST {
             advise(NO_GRPC, outcome);
             if let Body::Stream { .. } = call.body {
                 call.body = Body::Whole(backends.request_body(call.body.take(), request).await?);
             }
         } else {
-            if version == ProtocolVersion::Grpc {
-                grpc.exempt();
-            } else {
-                call.body.bound(backends.limits.body).map_err(Refusal::body)?;
-            }
-            let idle = backends.balancers.pools().settings().grpc_idle_timeout;
+            let idle = limit_call(call, grpc, http, version, backends, &context)?;
             grpc.forward(&mut call.headers, outcome.started, idle);
             exchange.is_buffered = false;
             protocol = Protocol::Grpc(Rc::clone(grpc));
@@ -68,13 +70,42 @@ pub(super) async fn choose(
         advise(NO_CALL, outcome);
     }
     if call.origin.secure && matches!(protocol, Protocol::Http2 | Protocol::Grpc(_)) {
-        call.tls = Some(EndpointTls::unverified_http2());
+        let direct = http.forwarding.as_ref().filter(|_| group.is_none());
+        call.tls =
+            Some(direct.map_or_else(EndpointTls::unverified_http2, |it| Arc::clone(&it.grpc_tls)));
     }
     let affinity = group.and_then(|group| Some(group.sticky.load().as_ref()?.affinity(request)));
     let holder = request.holder();
     exchange.extension =
         Some(Box::new(Extension { protocol, holder, affinity, ..Extension::default() }));
     Ok(())
+}
+
+/// Applies the limits of size and time to a gRPC call, and returns how long the call may be idle.
+fn limit_call(
+    call: &mut Call,
+    grpc: &grpc::Call,
+    http: &CompiledHttp,
+    version: ProtocolVersion,
+    backends: &Backends,
+    context: &Context,
+) -> Result<Duration, Refusal> {
+    let is_grpc_pool = version == ProtocolVersion::Grpc;
+    if is_grpc_pool {
+        grpc.exempt();
+    } else {
+        let limit = transparent::body_limit(context, backends.limits.body);
+        call.body.bound(limit).map_err(Refusal::body)?;
+    }
+    if let Some(forwarding) = &http.forwarding {
+        return Ok(transparent::limit_grpc_call(call, grpc, forwarding, context));
+    }
+    let idle = backends.balancers.pools().settings().grpc_idle_timeout;
+    if is_grpc_pool && http.has_default_timeout && context.behavior().has(Difference::GrpcTimeouts)
+    {
+        call.timeout = call.timeout.max(idle);
+    }
+    Ok(idle)
 }
 
 #[cold]

@@ -4,6 +4,7 @@
 mod body;
 pub(super) mod event;
 pub(super) mod http_api;
+mod key_identity;
 mod lambda_request;
 mod loops;
 mod many;
@@ -18,6 +19,7 @@ use super::Backends;
 use super::monitoring::{log_lines, tracer};
 use super::offload;
 use super::state::{Accepted, Call, Context, Outcome, Overrides, Prepared, Routed};
+use super::transparent;
 use crate::integration::status_code;
 use crate::message::Refusal;
 use crate::stage::{CompiledHttp, CompiledIntegration, CompiledMock};
@@ -40,6 +42,10 @@ pub(super) async fn prepare(
     outcome: &mut Outcome,
 ) -> Result<Prepared, Refusal> {
     let Accepted { mut routed, document } = accepted;
+    if routed.stage.names_key_sources {
+        key_identity::replace_key(&mut routed, outcome);
+        transparent::allow_pauses(outcome);
+    }
     let mut overrides = None;
     let method = routed.method.clone();
     let mut call = match &method.integration {
@@ -88,10 +94,7 @@ pub(super) async fn prepare(
             )));
         }
     };
-    if routed.request.is_from_gateway() {
-        loops::count(&routed, &mut call)?;
-    }
-    complete(&mut call, outcome);
+    complete(&mut call, &routed, outcome)?;
     Ok(Prepared { routed, call, overrides })
 }
 
@@ -105,7 +108,11 @@ fn trace_header(context: &Context) -> String {
 
 /// Passes the request's trace on, and records the call. Other calls than those of HTTP endpoints
 /// are logged once they are signed.
-fn complete(call: &mut Call, outcome: &mut Outcome) {
+#[inline(always)]
+fn complete(call: &mut Call, routed: &Routed, outcome: &mut Outcome) -> Result<(), Refusal> {
+    if routed.request.is_from_gateway() {
+        loops::count(routed, call)?;
+    }
     if let Some(trace) = outcome.context().trace() {
         tracer::calling(trace, outcome.context().head(), call);
     }
@@ -122,6 +129,7 @@ fn complete(call: &mut Call, outcome: &mut Outcome) {
         log_lines::call(outcome, call);
     }
     outcome.decided("integration request", |_| described(call));
+    Ok(())
 }
 
 /// A call in words, for the request trace.
@@ -199,12 +207,17 @@ async fn called(
     };
     // A small body is read whole first: so its backend never sees one that breaks off, and does not
     // wait for a slow caller. So is one without a length: AWS always sends `Content-Length`, and
-    // WSGI applications read nothing without it. For a gRPC call, the integration phase decides.
+    // WSGI applications read nothing without it. A transparent API keeps the caller's framing. For a
+    // gRPC call, the integration phase decides.
     if let Body::Stream { length, .. } = call.body
         && context.grpc.is_none()
     {
-        let longest = if call.method.is_idempotent() { KEPT } else { GATHERED };
-        if length.is_none_or(|length| length <= longest) {
+        let is_gathered = match &http.forwarding {
+            Some(_) => length.is_some_and(|length| length <= GATHERED),
+            None if call.method.is_idempotent() => length.is_none_or(|length| length <= KEPT),
+            None => length.is_none_or(|length| length <= GATHERED),
+        };
+        if is_gathered {
             call.body = Body::Whole(backends.request_body(call.body.take(), context.head()).await?);
         }
     }

@@ -128,7 +128,7 @@ impl Original {
                 (gateway_response::render(&refusal, outcome.context()), true)
             }
         };
-        cors::mark(&mut reply, outcome.context());
+        cors::mark(&mut reply, &outcome);
         outcome.mark(&mut reply);
         outcome.responded();
         let (status, body) = match timeout(BODY_TIMEOUT, reply.body.whole(MAX_BODY as u64)).await {

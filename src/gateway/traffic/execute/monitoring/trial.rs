@@ -320,6 +320,8 @@ mod tests {
             region: String::new(),
             private_networks: Vec::new(),
             nodes: None,
+            public_site: None,
+            caps: Default::default(),
         });
         for (side, refusal, was_called) in [
             (Side::Base, None, true),

@@ -58,6 +58,8 @@ pub(crate) struct Outcome {
     pub(crate) has_matched_pattern: bool,
     /// Whether the request is a mirror step's copy.
     pub(crate) is_copy: bool,
+    /// Whether `Authorization` was removed because it had the API key.
+    pub(crate) had_key_in_authorization: bool,
     /// Makes the current step of a rollout wait for the request.
     pub(crate) open: Option<Box<OpenRequest>>,
     /// X-Ray trace ID, for integrations whose responses carry it.
@@ -114,6 +116,7 @@ impl Outcome {
             is_integrated: false,
             has_matched_pattern: false,
             is_copy: false,
+            had_key_in_authorization: false,
             open: None,
             trace_id: None,
             integration_latency: None,
@@ -349,6 +352,7 @@ impl Outcome {
         }
         self.report_limits(&mut reply.headers);
         if let Some(relay) = &self.relay {
+            reply.headers.append_from(&relay.challenges, |_| true);
             reply.headers.append_from(&relay.cookies, |_| true);
         }
     }

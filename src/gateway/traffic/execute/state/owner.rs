@@ -3,11 +3,12 @@
 
 use std::net::IpAddr;
 use std::str::FromStr;
+use std::time::Duration;
 
 use ipnet::IpNet;
 
 use crate::message::{Head, Peer};
-use turnpike_http::client::Destinations;
+use turnpike_http::client::{Destinations, Origin};
 
 /// The account and region that this gateway stands for, as `$context` and ARNs show them, and its
 /// private networks.
@@ -21,6 +22,37 @@ pub struct Owner {
     pub private_networks: Vec<PrivateNetwork>,
     /// The nodes' addresses, unless their integrations may call private APIs.
     pub nodes: Option<Destinations>,
+    /// The public URL, if the operator has stated one.
+    pub public_site: Option<PublicSite>,
+    /// The limits that the operator has set on the node.
+    pub caps: NodeCaps,
+}
+
+/// The parts of a node's public URL.
+#[derive(Debug)]
+pub struct PublicSite {
+    /// The scheme, the host and the port.
+    pub origin: Origin,
+    /// Whether each API has a name below the host.
+    pub is_by_api: bool,
+    /// The path that a proxy in front of the node removes, without a trailing slash.
+    pub path: String,
+}
+
+/// The limits that an operator has set explicitly on a node. They cap those of transparent APIs,
+/// to which the node's defaults do not apply.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct NodeCaps {
+    /// `--max-request-mib`, in bytes.
+    pub request: Option<u64>,
+    /// `--max-integration-timeout-ms`.
+    pub timeout: Option<Duration>,
+    /// `--grpc-idle-seconds`.
+    pub grpc_idle: Option<Duration>,
+    /// `--websocket-idle-seconds`.
+    pub tunnel_idle: Option<Duration>,
+    /// `--websocket-lifetime-seconds`.
+    pub tunnel_lifetime: Option<Duration>,
 }
 
 impl Owner {

@@ -1,4 +1,5 @@
-//! The state of the few requests that are WebSocket handshakes, or that go to a sticky target.
+//! The state of the few requests that are WebSocket handshakes, that go to a sticky target, or that
+//! are asked for an API key.
 
 use futures_util::future::LocalBoxFuture;
 
@@ -24,6 +25,8 @@ pub(crate) struct Relay {
     pub(crate) is_logged_later: bool,
     /// The cookies of a sticky caller. They bypass mappings and the cache.
     pub(crate) cookies: Headers,
+    /// The `WWW-Authenticate` field of a request that lacks a valid API key.
+    pub(crate) challenges: Headers,
     /// Why the request could not use the protocol that it asked for.
     pub(crate) advice: Option<&'static str>,
 }

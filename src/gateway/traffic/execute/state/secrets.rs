@@ -29,6 +29,7 @@ pub(crate) fn all(context: &Context) -> Vec<String> {
     };
     let of_authorizer = context.authorized().and_then(|it| it.permission.usage_key.as_deref());
     context.key.as_ref().map(|key| key.value()).into_iter().chain(of_authorizer).for_each(add);
+    context.stage().and_then(|stage| stage.backend_credential.as_deref()).into_iter().for_each(add);
     masked_head(context, add);
     secrets.into_inner()
 }

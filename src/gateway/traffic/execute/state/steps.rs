@@ -40,6 +40,8 @@ pub enum Form {
     Other,
     /// A custom domain name.
     DomainName,
+    /// A host that names an API and a stage, which only transparent APIs have.
+    StageHost,
 }
 
 impl Form {

@@ -9,6 +9,7 @@ use crate::stage::{CompiledMethod, CompiledStage, Deployed, Directory, Side};
 use turnpike_mapping::parameters::Source;
 use turnpike_model::http::DEFAULT;
 use turnpike_model::id::{ApiId, StageName};
+use turnpike_model::key_sources::KeySource;
 use turnpike_model::rest::{ApiKeySource, AuthorizationType, Verb};
 
 /// A method of a stage, as a portal has published it.
@@ -31,6 +32,8 @@ pub struct Target {
 pub struct Requirements {
     /// Whether callers must send an API key.
     pub api_key: bool,
+    /// How callers send the key, if the API names its key sources.
+    pub key_source: Option<KeySource>,
     /// The headers that the authorizer reads.
     pub headers: Vec<String>,
     /// The query parameters that the authorizer reads.
@@ -73,6 +76,9 @@ impl Target {
             found.api_key |= method.api_key_required
                 && side.key_source == ApiKeySource::Header
                 && !is_token_holder;
+            let source =
+                side.key_sources.as_ref().map(|it| it.preferred(method.authorizer.is_some()));
+            found.key_source = found.key_source.or(source);
             for source in method.authorizer.iter().flat_map(|it| it.sources.iter()) {
                 let (names, name) = match source {
                     Source::Header(name) | Source::HeaderAll(name) => (&mut found.headers, name),

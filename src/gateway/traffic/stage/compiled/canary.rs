@@ -77,7 +77,10 @@ impl CompiledCanary {
                 Peer::Address(IpAddr::V6(address)) => return self.split.side_of(&address.octets()),
                 Peer::Test => None,
             },
-            Some(Sticky::ApiKey) => header(KEY_HEADER),
+            Some(Sticky::ApiKey) => {
+                let key = self.deployed.key_in(&head.headers);
+                return self.side_of_value(key.as_deref().map(str::as_bytes));
+            }
             Some(Sticky::Header(name)) => header(name),
             Some(Sticky::Principal) | None => None,
         };

@@ -1,5 +1,6 @@
 //! A deployment, compiled for the variables of a stage.
 
+use std::borrow::Cow;
 use std::collections::HashMap;
 use std::sync::Arc;
 
@@ -15,15 +16,18 @@ use super::resource_policy::CompiledPolicy;
 use super::routes::Routes;
 use crate::stage::router::Router;
 use turnpike_http::client::{Identity, Kinds, Upstream};
+use turnpike_http::{Headers, Known};
 use turnpike_mapping::guards::MethodGuard;
 use turnpike_model::http;
 use turnpike_model::id::{AuthorizerId, DeploymentId};
+use turnpike_model::key_sources::{KeySource, KeySources};
 use turnpike_model::rest::behavior::{BehaviorVersion, Difference};
 use turnpike_model::rest::{
     ApiKeySource, AuthorizationType, EndpointType, Method, Snapshot, SnapshotResource, Strings,
     Verb,
 };
 use turnpike_model::tags::{CORS_TAG, Tagged};
+use turnpike_model::transparent::Transparency;
 
 /// The selection expression of APIs that take callers' API keys from the authorizer's answer.
 const KEY_OF_AUTHORIZER: &str = "$context.authorizer.usageIdentifierKey";
@@ -50,6 +54,10 @@ pub struct Deployed {
     pub variables: Strings,
     /// Where callers' API keys come from.
     pub key_source: ApiKeySource,
+    /// The key sources, if the API names them. Its backends then get a key's ID instead of its value.
+    pub(crate) key_sources: Option<KeySources>,
+    /// Whether any method requires an API key.
+    pub(crate) has_keyed_methods: bool,
     /// Whether a method requires both a token and an API key, so that a usage identifier applies.
     pub(super) has_token_holders: bool,
     /// The names of the headers and query arguments by which authorizers identify callers.
@@ -113,6 +121,8 @@ impl Deployed {
             resource_policy: CompiledPolicy::compile(&snapshot.api),
             variables: variables.clone(),
             key_source: snapshot.api.api_key_source,
+            key_sources: KeySources::of(&snapshot.api),
+            has_keyed_methods: all.iter().any(|method| method.api_key_required),
             has_token_holders: snapshot
                 .resources
                 .iter()
@@ -131,6 +141,24 @@ impl Deployed {
             guards: Guards::new(&all, MethodGuard::of_methods(snapshot, variables)),
             routes: None,
             http: None,
+        }
+    }
+
+    /// The settings of a transparent API.
+    #[inline]
+    pub(crate) fn transparency(&self) -> Option<&Transparency> {
+        self.http.as_ref()?.transparency.as_ref()
+    }
+
+    /// The API key in a request's headers. If the request has `x-api-key`, its `Authorization` is the
+    /// backend's.
+    #[inline]
+    pub(crate) fn key_in<'h>(&self, headers: &'h Headers) -> Option<Cow<'h, str>> {
+        match &self.key_sources {
+            Some(sources) if !(sources.has(KeySource::Header) && headers.has(Known::ApiKey)) => {
+                sources.in_authorization(headers.last_text(Known::Authorization)?).map(Cow::Owned)
+            }
+            _ => headers.last_text(Known::ApiKey).map(Cow::Borrowed),
         }
     }
 
@@ -184,6 +212,8 @@ impl Deployed {
                 KEY_OF_AUTHORIZER => ApiKeySource::Authorizer,
                 _ => ApiKeySource::Header,
             },
+            key_sources: KeySources::of(&snapshot.api),
+            has_keyed_methods: snapshot.routes.iter().any(|it| it.route.api_key_required),
             has_token_holders: snapshot.routes.iter().any(|it| {
                 it.route.api_key_required && it.route.authorization == http::AuthorizationType::Jwt
             }),

@@ -1,6 +1,9 @@
 //! Integrations, compiled: what a method calls.
 
 use std::sync::Arc;
+use std::time::Duration;
+
+use arc_swap::ArcSwapOption;
 
 use super::call::{
     CompiledCall, CompiledResponse, compile_http_responses, compile_responses,
@@ -16,8 +19,10 @@ use turnpike_mapping::uri::Uri;
 use turnpike_model::balancer::name_in_host;
 use turnpike_model::http::{self, SnapshotIntegration};
 use turnpike_model::rest::{
-    ConnectionType, ContentHandling, Integration, IntegrationType, Strings, TransferMode,
+    ConnectionType, ContentHandling, DEFAULT_HTTP_TIMEOUT, DEFAULT_TIMEOUT, Integration,
+    IntegrationType, Strings, TransferMode,
 };
+use turnpike_model::transparent::BackendHost;
 
 /// What a method calls.
 pub enum CompiledIntegration {
@@ -49,8 +54,31 @@ pub struct CompiledHttp {
     pub streams: bool,
     /// Whether the transfer mode is `BUFFERED`, and not only absent.
     pub asks_to_buffer: bool,
+    /// Whether the timeout is the default of its type of API, which the operator need not have chosen.
+    pub has_default_timeout: bool,
+    /// Set for a proxy integration of a transparent API.
+    pub forwarding: Option<Box<Forwarding>>,
     /// How request and response are mapped.
     pub call: CompiledCall,
+}
+
+/// How an integration of a transparent API forwards requests.
+pub struct Forwarding {
+    /// Whether the caller's path follows the integration's URI. Otherwise, the URI rewrites the path.
+    pub appends_path: bool,
+    /// The path of the backend's URL that precedes the caller's path, without a trailing slash.
+    pub base_path: String,
+    /// Whether the backend has the route's path with a trailing slash, so that the route matches both.
+    pub has_trailing_slash: bool,
+    /// The `Host` that the backend gets.
+    pub host: BackendHost,
+    /// The last public host that the backend has rejected with 421. A caller can choose the host, so
+    /// the rejection must not affect requests for another.
+    pub rejected_host: ArcSwapOption<String>,
+    /// The timeout that the operator has chosen, on the integration or in the API's tag.
+    pub chosen_timeout: Option<Duration>,
+    /// The TLS settings for gRPC calls.
+    pub grpc_tls: Arc<EndpointTls>,
 }
 
 /// A response without an endpoint.
@@ -89,6 +117,12 @@ impl CompiledIntegration {
             Self::Lambda(lambda) => lambda.streams,
             Self::Aws(_) | Self::Mock(_) | Self::Unsupported(_) => false,
         }
+    }
+
+    /// How a proxy integration of a transparent API forwards requests.
+    #[inline]
+    pub fn forwarding(&self) -> Option<&Forwarding> {
+        if let Self::Http(http) = self { http.forwarding.as_deref() } else { None }
     }
 
     /// Compiles an integration for a stage's variables.
@@ -185,6 +219,7 @@ impl CompiledIntegration {
         let mut compiled = Self::new(Some(as_rest), variables, tls);
         if let Self::Http(http) = &mut compiled {
             http.tls = tls.get(false, integration.server_name_to_verify.as_deref());
+            http.has_default_timeout = integration.timeout_millis == DEFAULT_HTTP_TIMEOUT;
         }
         compiled
     }
@@ -218,6 +253,8 @@ impl CompiledHttp {
             tls: tls.get(integration.insecure_skip_verification == Some(true), None),
             streams: integration.transfer_mode == Some(TransferMode::Stream),
             asks_to_buffer: integration.transfer_mode == Some(TransferMode::Buffered),
+            has_default_timeout: integration.timeout_millis == DEFAULT_TIMEOUT,
+            forwarding: None,
             call: CompiledCall::new(integration, variables),
         }
     }

@@ -27,6 +27,7 @@ mod routes;
 mod service;
 mod side_metrics;
 mod templates;
+mod transparent;
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -64,7 +65,7 @@ pub use deployed::Deployed;
 pub use gateway_responses::{CompiledGatewayResponse, GatewayResponses};
 pub use http_api::HttpApi;
 pub use http_route::{HttpRoute, HttpTarget, Mappings, Payload, TargetKind};
-pub use integration::{CompiledHttp, CompiledIntegration, CompiledMock, Host};
+pub use integration::{CompiledHttp, CompiledIntegration, CompiledMock, Forwarding, Host};
 pub use lambda::CompiledLambda;
 pub use method::{BodyModel, CompiledMethod, Required, StageSettings};
 pub use monitoring::{Logging, Monitoring};
@@ -100,6 +101,12 @@ pub struct CompiledStage {
     pub(crate) is_resumable: bool,
     /// Whether its HTTP proxy integrations pass WebSocket connections through.
     pub(crate) has_tunnels: bool,
+    /// Whether either side is a deployment of a transparent API.
+    pub(crate) is_transparent: bool,
+    /// Whether either side names its key sources, as every transparent API does.
+    pub(crate) names_key_sources: bool,
+    /// The stored credential for the backends of a transparent API.
+    pub(crate) backend_credential: Option<String>,
     /// The maximum duration of a stream or a connection.
     pub(crate) stream_lifetime: Option<Duration>,
     /// The web ACL, if one is associated.
@@ -238,6 +245,9 @@ impl CompiledStage {
         let Common { api, name, is_traced, monitoring, access_log, canary: settings, tags, .. } =
             *common;
         let usage_identifier = usage_identifier(common, &base, canary.as_deref());
+        let sides = || canary.iter().chain([&base]);
+        let is_transparent = sides().any(|side| side.transparency().is_some());
+        let names_key_sources = sides().any(|side| side.key_sources.is_some());
         let trial = settings.and_then(|canary| canary.trial.as_ref());
         let measurement = carried_over.measurement(trial);
         let canary = settings.zip(canary).map(|(canary, deployed)| {
@@ -262,7 +272,10 @@ impl CompiledStage {
             metrics: SideMetrics::new(&base),
             is_resumable: base.routes.is_some() && is_resumable(tags),
             has_tunnels: base.routes.is_none()
-                && tags.get(PASSTHROUGH_TAG).is_some_and(|it| it == "on"),
+                && tags.get(PASSTHROUGH_TAG).map_or(is_transparent, |it| it == "on"),
+            is_transparent,
+            names_key_sources,
+            backend_credential: None,
             base,
             is_traced,
             monitoring: monitoring.clone(),
@@ -301,6 +314,9 @@ impl CompiledStage {
             usage_identifier: None,
             is_resumable: false,
             has_tunnels: false,
+            is_transparent: false,
+            names_key_sources: false,
+            backend_credential: None,
             stream_lifetime: None,
             web_acl: None,
             api_tags: ApiTags::default(),
@@ -357,6 +373,12 @@ impl CompiledStage {
     /// The trial of the canary, if one is being measured.
     pub fn trial(&self) -> Option<&CompiledTrial> {
         self.canary.as_ref()?.trial.as_ref()
+    }
+
+    /// Whether either side sends a stored credential to its backends.
+    pub(crate) fn needs_backend_credential(&self) -> bool {
+        let sides = [Side::Base, Side::Canary].map(|side| self.deployed(side).transparency());
+        sides.into_iter().flatten().any(|settings| settings.credential_header.is_some())
     }
 
     /// Whether a connection needs its key to connect or to join a group.

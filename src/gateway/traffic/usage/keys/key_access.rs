@@ -31,6 +31,7 @@ pub struct KeyAccess {
     plan_key: Arc<PlanKey>,
     limits: Arc<Limits>,
     value: String,
+    customer: Option<Box<str>>,
     rates: StageRates,
     reports_limits: bool,
     linked: Option<LinkedKey>,
@@ -47,6 +48,14 @@ const EXPIRING: u8 = 2;
 pub(crate) struct LinkedKey {
     pub(crate) id: ApiKeyId,
     pub(crate) link: KeyLink,
+}
+
+/// The key that a caller presented, as a look-up has found it.
+pub(crate) struct PresentedKey<'v> {
+    pub(crate) value: &'v str,
+    pub(crate) customer: Option<String>,
+    pub(crate) linked: Option<LinkedKey>,
+    pub(crate) tracker: Option<UseTracker>,
 }
 
 impl PlanKey {
@@ -66,16 +75,16 @@ impl PlanKey {
     pub(crate) fn grant(
         self: &Arc<Self>,
         limits: Arc<Limits>,
-        value: &str,
-        linked: Option<LinkedKey>,
-        tracker: Option<UseTracker>,
+        key: PresentedKey<'_>,
         api: &ApiId,
         stage: &StageName,
     ) -> Arc<KeyAccess> {
+        let PresentedKey { value, customer, linked, tracker } = key;
         let expires = linked.as_ref().is_some_and(|key| key.link.expires.is_some());
         let access = Arc::new(KeyAccess {
             plan_key: Arc::clone(self),
             value: value.to_owned(),
+            customer: customer.map(String::into_boxed_str),
             rates: self.rates.at_stage(&limits, &self.id, api, stage),
             reports_limits: limits.plan.reports_limits(),
             limits,
@@ -124,6 +133,11 @@ impl KeyAccess {
     /// The key's value, as the caller sent it.
     pub fn value(&self) -> &str {
         &self.value
+    }
+
+    /// The ID of the key's customer.
+    pub fn customer(&self) -> Option<&str> {
+        self.customer.as_deref()
     }
 
     /// The plan's id.

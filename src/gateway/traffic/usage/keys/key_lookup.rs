@@ -15,6 +15,8 @@ pub(crate) struct Found {
     pub(crate) plans: Vec<(UsagePlanId, EncodedDocument<UsagePlan>)>,
     /// Whether the key belongs to a portal's customer.
     pub(crate) is_of_customer: bool,
+    /// The customer ID of the key that is in the plans.
+    pub(crate) customer: Option<String>,
 }
 
 /// Returns `None` if the key is unknown, disabled or expired.
@@ -37,6 +39,6 @@ pub(crate) fn find(ledger: &ClusterLedger, value: &str) -> Result<Option<Found>,
         }
         let plans = documents.encoded_plans_of(&key).map(|(id, plan)| (id.clone(), plan)).collect();
         let is_of_customer = documents.exists(&keys::account_owner::<()>(&key.id));
-        Ok(Some(Found { key: key.id, linked, plans, is_of_customer }))
+        Ok(Some(Found { key: key.id, linked, plans, is_of_customer, customer: key.customer_id }))
     })
 }

@@ -33,14 +33,14 @@ impl Upgrader {
             let limiter = self.limiter.clone();
             Handshake { accept, rate: Box::pin(async move { check_rate(&limiter).await }) }
         });
-        let Accepted { backend, headers, mut log, watch } =
+        let Accepted { backend, headers, mut log, watch, idle, lifetime } =
             self.context.execute.open_tunnel(request, caller, handshake).await?;
         let (accept, mut holdings) = checked.expect("only a valid handshake is forwarded as one");
         let response = handshake::response(&accept, arrived, &headers);
         let limits = &self.context.limits;
         let terms = Terms {
-            idle: limits.idle,
-            lifetime: limits.lifetime,
+            idle: idle.unwrap_or(limits.idle),
+            lifetime: lifetime.unwrap_or(limits.lifetime),
             holder,
             drain: Signal::default(),
             cutoff: poll_fn(move |task| watch.poll(task).map(Cutoff::name)).boxed_local().fuse(),

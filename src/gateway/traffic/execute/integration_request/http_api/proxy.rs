@@ -1,7 +1,6 @@
 //! The call of an `HTTP_PROXY` integration (docs/internals/aws/http-apis.md#http-backends).
 
 use std::borrow::Cow;
-use std::net::IpAddr;
 use std::sync::Arc;
 
 use http::StatusCode;
@@ -9,13 +8,16 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use crate::execute::Backends;
 use crate::execute::endpoint::is_path;
-use crate::execute::headers::{earlier_hops, is_of_hop, is_replaced, write_address};
+use crate::execute::headers::{
+    earlier_hops, is_of_hop, is_replaced, write_client, write_forwarded_hop,
+};
 use crate::execute::integration_request::values::split_uri;
 use crate::execute::state::{Context, Routed};
 use crate::execute::transform::body_search;
 use crate::execute::transform::http_mapping::{self, Changed, Message};
-use crate::message::{Head, Peer, Refusal};
-use crate::stage::{CompiledHttp, HttpTarget, Mappings, TargetKind};
+use crate::execute::transparent;
+use crate::message::{Head, Refusal};
+use crate::stage::{CompiledHttp, HttpTarget, TargetKind};
 use turnpike_http::client::{Origin, http1};
 use turnpike_http::{Body, FieldValue, Headers, Known};
 use turnpike_mapping::path;
@@ -34,7 +36,16 @@ pub(in crate::execute) async fn called(
         body = Body::Whole(backends.request_body(body, context.head()).await?);
     }
     let request = context.head();
-    let mut headers = headers(request, &integration.request, trace);
+    let public = http.forwarding.as_deref().zip(context.public.as_deref());
+    let mut headers = match public {
+        None => headers(request),
+        Some((forwarding, public)) => {
+            transparent::request_headers(request, public, forwarding.host)
+        }
+    };
+    http_mapping::remove_lookalikes(&integration.request, &mut headers);
+    headers.append(Known::Via, FieldValue::trusted("HTTP/1.1 AmazonAPIGateway"));
+    headers.append_text(Known::TraceId, trace);
     let (origin, mut target, query) = match &integration.kind {
         TargetKind::Private(private) => {
             let server = match backends.balancers.listener(private.arn()) {
@@ -45,9 +56,16 @@ pub(in crate::execute) async fn called(
                 }
             };
             // Load balancers choose their targets by the host that the caller asked for.
-            headers.append_text(Known::Host, &request.host);
-            let query = request.uri.query().unwrap_or_default().into();
-            (server.map_err(Refusal::network)?, context.with_stage(&routed.path), query)
+            if !headers.has(Known::Host) {
+                headers.append_text(Known::Host, &request.host);
+            }
+            let path =
+                public.map_or_else(|| context.with_stage(&routed.path), |it| it.1.path.clone());
+            (
+                server.map_err(Refusal::network)?,
+                path,
+                request.uri.query().unwrap_or_default().into(),
+            )
         }
         _ => address(routed, http, context)?,
     };
@@ -62,28 +80,32 @@ pub(in crate::execute) async fn called(
         false => apply()?,
     }
     if let Some(path) = &changed.path {
-        target = format!("/{}", path::encoded(path.trim_start_matches('/')));
-        if !is_path(&target) {
-            return Err(Refusal::bad_request(StatusCode::BAD_REQUEST, "Bad Request"));
-        }
+        target = mapped_path(path)?;
     }
     if !changed.query.is_empty() {
         target.extend(["?", &changed.query]);
     }
     let method = http.call.verb.clone().unwrap_or_else(|| request.method.clone());
     let (tls, timeout) = (http.tls.clone(), http.call.timeout);
-    Ok(Box::new(http1::Call {
-        origin,
-        tls,
-        method,
-        target,
-        headers: changed.headers,
-        body,
-        timeout,
-    }))
+    let headers = changed.headers;
+    let mut call = Box::new(http1::Call { origin, tls, method, target, headers, body, timeout });
+    if public.is_some() {
+        transparent::complete(&mut call, context);
+    }
+    Ok(call)
 }
 
-/// Origin, path and query by the integration's URL. The default route adds the request's path.
+/// The target for a path that a mapping has set.
+fn mapped_path(path: &str) -> Result<String, Refusal> {
+    let target = format!("/{}", path::encoded(path.trim_start_matches('/')));
+    match is_path(&target) {
+        true => Ok(target),
+        false => Err(Refusal::bad_request(StatusCode::BAD_REQUEST, "Bad Request")),
+    }
+}
+
+/// Origin, path and query by the integration's URL. The default route and the routes of a
+/// transparent API add the request's path.
 fn address<'c>(
     routed: &Routed,
     http: &CompiledHttp,
@@ -94,9 +116,13 @@ fn address<'c>(
         .constant()
         .map_or_else(|| Cow::Owned(filled_in(&http.uri, context)), Cow::Borrowed);
     let (origin, mut path, own) = split_uri(&url, &http.host)?;
-    if routed.method.is_default_route() {
+    let appended = match http.forwarding.as_ref().zip(context.public.as_ref()) {
+        Some((forwarding, public)) => forwarding.appends_path.then_some(&*public.path),
+        None => routed.method.is_default_route().then_some(&*routed.path),
+    };
+    if let Some(appended) = appended {
         path.truncate(path.trim_end_matches('/').len());
-        path.push_str(&routed.path);
+        path.push_str(appended);
     }
     let query = match (own, context.head().uri.query().unwrap_or_default()) {
         ("", callers) => Cow::Borrowed(callers),
@@ -121,17 +147,14 @@ fn filled_in(uri: &Uri, context: &Context) -> String {
     [start.render(value), query].join("?")
 }
 
-fn headers(request: &Head, mappings: &Mappings, trace: &str) -> Headers {
+fn headers(request: &Head) -> Headers {
     let mut headers = Headers::default();
     headers.append_from(&request.headers, |name| {
         !is_of_hop(name)
             && !is_replaced(name)
             && !matches!(name.known(), Some(Known::Host | Known::Forwarded))
     });
-    http_mapping::remove_lookalikes(mappings, &mut headers);
     headers.append_with(Known::Forwarded, |chain| write_forwarded(request, chain));
-    headers.append(Known::Via, FieldValue::trusted("HTTP/1.1 AmazonAPIGateway"));
-    headers.append_text(Known::TraceId, trace);
     headers
 }
 
@@ -143,28 +166,6 @@ fn write_forwarded(request: &Head, chain: &mut Vec<u8>) {
             chain.push(b',');
         }
     });
-    if let Peer::Address(address) = request.peer {
-        write_client(address, chain);
-    }
-    let is_token = request
-        .host
-        .bytes()
-        .all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'-'));
-    let quote = if is_token { "" } else { "\"" };
-    for text in [
-        ";host=",
-        quote,
-        &request.host,
-        quote,
-        if request.secure { ";proto=https" } else { ";proto=http" },
-    ] {
-        chain.extend_from_slice(text.as_bytes());
-    }
-}
-
-fn write_client(address: IpAddr, chain: &mut Vec<u8>) {
-    let (start, end) = if address.is_ipv4() { ("for=", "") } else { ("for=\"[", "]\"") };
-    chain.extend_from_slice(start.as_bytes());
-    write_address(address, chain);
-    chain.extend_from_slice(end.as_bytes());
+    let host = request.headers.last(Known::Host).map_or(&[][..], FieldValue::as_bytes);
+    write_forwarded_hop(&request.peer, host, request.secure, chain);
 }

@@ -10,6 +10,7 @@ use super::api_kind::ApiKind;
 use super::compared::Compared;
 use super::connection::Connection;
 use super::owner::{Owner, PrivateNetwork};
+use super::public_address::PublicAddress;
 use super::socket_event::SocketEvent;
 use super::trace::Trace;
 use crate::authorizer::Authorized;
@@ -43,6 +44,8 @@ pub(crate) struct Context {
     authorized: Option<Rc<Authorized>>,
     /// The custom domain name that the request was sent to.
     pub(crate) domain: Option<Local<BasePaths>>,
+    /// The address that the caller has used, if the stage is transparent.
+    pub(crate) public: Option<Rc<PublicAddress>>,
     /// Who has presented a certificate, if the domain name asks for one.
     pub(crate) client: Option<Rc<TlsClient>>,
     /// Who has signed the request, if the method asks for a signature.
@@ -81,6 +84,7 @@ impl Context {
             method: None,
             authorized: None,
             domain: None,
+            public: None,
             client: None,
             caller: None,
             is_of_function_url: false,
@@ -243,6 +247,11 @@ impl Context {
     /// The region of the API, or the cluster's while the API is not known.
     pub(crate) fn region(&self) -> &str {
         self.deployed().and_then(|it| it.region.as_deref()).unwrap_or(&self.owner.region)
+    }
+
+    /// The gateway that serves the request.
+    pub(crate) fn owner(&self) -> &Owner {
+        &self.owner
     }
 
     /// The cluster's region, by which policies can name an API or a function of any region.

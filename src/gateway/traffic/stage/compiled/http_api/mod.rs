@@ -10,12 +10,15 @@ use super::http_route::{HttpRoute, HttpTarget};
 use super::integration::CompiledIntegration;
 use super::method::{CompiledMethod, Shared, StageSettings};
 use super::routes::{model_text, required, target_of};
-use crate::stage::router::{Found, Router};
+use super::transparent;
+use crate::stage::router::{Found, OTHER_METHOD, Router};
+use turnpike_http::client::Kinds;
 use turnpike_mapping::guards::MethodGuard;
 use turnpike_mapping::path;
 use turnpike_model::http::{Route, RouteKey, Snapshot, SnapshotRoute};
 use turnpike_model::id::ResourceId;
 use turnpike_model::rest::{PathPart, Strings, Verb};
+use turnpike_model::transparent::Transparency;
 
 /// The routes of a deployment, in the order of their precedence.
 #[derive(Default)]
@@ -23,6 +26,8 @@ pub struct HttpApi {
     full: Router<Arc<CompiledMethod>>,
     greedy: Router<Arc<CompiledMethod>>,
     default: Option<Arc<CompiledMethod>>,
+    /// The settings of a transparent API.
+    pub transparency: Option<Transparency>,
 }
 
 impl HttpApi {
@@ -33,7 +38,8 @@ impl HttpApi {
         shared: &mut Shared<'_>,
         mut staged: impl FnMut(&Route, Option<&CompiledAuthorizer>) -> StageSettings,
     ) -> (Self, Guards) {
-        let (mut api, mut all) = (Self::default(), Vec::new());
+        let mut api = Self { transparency: Transparency::of(&snapshot.api), ..Self::default() };
+        let mut all = Vec::new();
         let integrations = snapshot.integrations.iter().map(|known| &known.integration);
         let targets: HashMap<_, _> = integrations
             .map(|known| (&known.id, Arc::new(HttpTarget::new(known, variables))))
@@ -62,11 +68,15 @@ impl HttpApi {
 
     /// Finds the route for a verb and a [normalized](path::normalized) path.
     pub fn find(&self, path: &str, verb: &str) -> Option<Found<'_, Arc<CompiledMethod>>> {
-        let found =
-            self.full.find_exactly(path, verb).or_else(|| self.greedy.find_exactly(path, verb));
+        let verb = self.routed_verb(verb);
+        let found = self.full.find_exactly(path, verb);
+        let found = found.or_else(|| self.find_with_trailing_slash(path, verb));
+        let found = found.or_else(|| self.greedy.find_exactly(path, verb));
         let Some(mut found) = found else {
             // `ANY` does not cover other verbs, so they would get around the routes that it guards.
-            Verb::parse(verb).filter(|verb| *verb != Verb::Any)?;
+            if verb != OTHER_METHOD {
+                Verb::parse(verb).filter(|verb| *verb != Verb::Any)?;
+            }
             return Some(Found { method: self.default.as_ref()?, parameters: Vec::new() });
         };
         // Routes may give different names to the variable in one place.
@@ -78,6 +88,28 @@ impl HttpApi {
         Some(found)
     }
 
+    /// The name by which a request's method is routed. In a transparent API, `ANY` also covers the
+    /// methods that AWS does not know.
+    #[inline]
+    pub(crate) fn routed_verb<'v>(&self, method: &'v str) -> &'v str {
+        match &self.transparency {
+            Some(settings) if is_other_method(method, settings) => OTHER_METHOD,
+            _ => method,
+        }
+    }
+
+    /// The route of a transparent API whose backend has this path with its trailing slash.
+    #[inline]
+    fn find_with_trailing_slash(
+        &self,
+        path: &str,
+        verb: &str,
+    ) -> Option<Found<'_, Arc<CompiledMethod>>> {
+        self.transparency.as_ref()?;
+        let found = self.full.find_exactly(path.strip_suffix('/')?, verb)?;
+        found.method.integration.forwarding()?.has_trailing_slash.then_some(found)
+    }
+
     /// The route with the path and verb that its metrics have.
     pub(in crate::stage) fn get(&self, path: &str, verb: Verb) -> Option<&Arc<CompiledMethod>> {
         let path = pattern(path);
@@ -86,6 +118,17 @@ impl HttpApi {
             .or_else(|| self.greedy.get(&path, verb))
             .or(self.default.as_ref())
     }
+}
+
+/// Whether a transparent API forwards a method that no route can name.
+#[inline(never)]
+fn is_other_method(method: &str, settings: &Transparency) -> bool {
+    let is = |name: &str| name.eq_ignore_ascii_case(method);
+    // Some servers read `get` as `GET`, whose route may have other protection. `CONNECT` would end
+    // HTTP on the backend's connection, and `TRACE` would echo the backend's credential.
+    !(Verb::NAMES.iter().any(|name| is(name))
+        || is("CONNECT")
+        || settings.credential_header.is_some() && (is("TRACE") || is("TRACK")))
 }
 
 /// The path of a route with its literal segments as requests have them.
@@ -111,14 +154,9 @@ fn method(
         PathPart::Literal(_) => None,
     });
     let authorizer = route.authorizer.as_ref().and_then(|id| shared.authorizers.get(id)).cloned();
-    let integration = CompiledIntegration::of_http_route(
-        &snapshot.api,
-        target_of(route, snapshot),
-        variables,
-        &mut shared.tls,
-    );
+    let integration = integration(route, key, snapshot, variables, &mut shared.tls);
     let mut staged = staged(route, authorizer.as_deref());
-    staged.cache.take_if(|_| integration.streams());
+    staged.cache.take_if(|_| integration.streams() && integration.forwarding().is_none());
     let statuses =
         integration.responses().into_iter().flatten().filter_map(|response| response.status);
     let model = |(content_type, name): (&String, &String)| {
@@ -152,4 +190,22 @@ fn method(
             target,
         })),
     }
+}
+
+fn integration(
+    route: &Route,
+    key: RouteKey<'_>,
+    snapshot: &Snapshot,
+    variables: &Strings,
+    tls: &mut Kinds<'_>,
+) -> CompiledIntegration {
+    let target = target_of(route, snapshot);
+    let mut compiled = CompiledIntegration::of_http_route(&snapshot.api, target, variables, tls);
+    if let CompiledIntegration::Http(http) = &mut compiled
+        && http.proxy
+        && let Some((target, settings)) = target.zip(Transparency::of(&snapshot.api))
+    {
+        transparent::adapt(http, &target.integration, key, &settings, variables, tls);
+    }
+    compiled
 }
