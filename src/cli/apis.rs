@@ -9,8 +9,9 @@ use super::output::{self, Output, Progress};
 use super::remote::{Remote, encoded};
 use turnpike_control::{PublicUrl, stage_path};
 use turnpike_import::apis::ApiType;
-use turnpike_import::{Client, all};
+use turnpike_import::{Client, all, root_url};
 use turnpike_model::json::{items, text};
+use turnpike_model::transparent::TRANSPARENT_TAG;
 
 /// List APIs with their stages and URLs.
 #[derive(Args)]
@@ -79,13 +80,18 @@ async fn read(remote: &Remote) -> anyhow::Result<Vec<Value>> {
                 Mapping { api: id.to_owned(), stage: String::new(), url: remote.address(id).await };
             own.extend((api["disableExecuteApiEndpoint"] != true).then_some(&default));
             let protocol = api["protocolType"].as_str().unwrap_or("REST");
-            let describe = |stage: &Value| {
+            let has_roots = kind == ApiType::Http
+                && api["tags"][TRANSPARENT_TAG] == "on"
+                && api["disableExecuteApiEndpoint"] != true;
+            let mut stages = Vec::new();
+            for stage in all(remote, &format!("{}/stages?", kind.path(id)), list).await? {
                 let name = text(&stage["stageName"]);
-                let urls: Vec<_> = own.iter().filter_map(|it| it.url_of(name, protocol)).collect();
-                json!({"name": name, "urls": urls})
-            };
-            let stages = all(remote, &format!("{}/stages?", kind.path(id)), list).await?;
-            let stages: Vec<_> = stages.iter().map(describe).collect();
+                let root = if has_roots { root_url(remote, id, name).await } else { None };
+                let others = own.iter().filter_map(|it| it.url_of(name, protocol));
+                let others = others.filter(|url| Some(url) != root.as_ref());
+                let urls: Vec<_> = root.iter().cloned().chain(others).collect();
+                stages.push(json!({"name": name, "urls": urls}));
+            }
             apis.push(json!({"id": id, "name": api["name"], "type": protocol, "stages": stages}));
         }
     }

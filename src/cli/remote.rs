@@ -18,7 +18,7 @@ use turnpike_aws::client::{Scope, Session};
 use turnpike_aws::protocol::{JSON_1_1, Request, ServiceError, query};
 use turnpike_catalog::usage::INCOMPLETE;
 use turnpike_control::{FAULTY_DEPLOYMENT, MISTAKE, PublicUrl, ROLLOUT_ENDED, WAS_SAVED};
-use turnpike_http::client::{Proxy, builder, plain_builder};
+use turnpike_http::client::{Destinations, Proxy, builder, plain_builder};
 use turnpike_identity::sigv4::{self, Credentials};
 use turnpike_import::Client;
 use turnpike_model::connection::MANAGEMENT_HEADER;
@@ -87,6 +87,7 @@ impl Refused {
 }
 
 /// A node's address: the control plane's, or the one where it serves APIs.
+#[derive(Clone)]
 pub(super) struct Remote {
     client: reqwest::Client,
     endpoint: String,
@@ -311,6 +312,19 @@ impl Client for Remote {
 
     fn region(&self) -> &str {
         &self.region
+    }
+
+    fn destinations(&self) -> Option<Destinations> {
+        Some(Destinations::any())
+    }
+
+    fn parameter_store(
+        &self,
+        operation: &'static str,
+        input: Value,
+    ) -> LocalBoxFuture<'_, anyhow::Result<Value>> {
+        let ssm = self.clone().of_service("ssm");
+        Box::pin(async move { ssm.operation(&format!("AmazonSSM.{operation}"), &input).await })
     }
 
     /// The URL has a placeholder if the caller may not read the cluster's status.

@@ -3,9 +3,11 @@
 mod next_steps;
 mod preview;
 
-use std::path::PathBuf;
+use std::fs::File;
+use std::io::Read;
+use std::path::{Path, PathBuf};
 
-use anyhow::{bail, ensure};
+use anyhow::{Context, ensure};
 use clap::Args;
 use serde_json::Value;
 
@@ -16,10 +18,14 @@ use super::rollout_wait::Wait;
 pub(super) use next_steps::first_steps;
 use turnpike_http::client::Destinations;
 use turnpike_import::source::Source;
-use turnpike_import::{Imported, Options, Plan, backend};
-use turnpike_model::json::items;
+use turnpike_import::{
+    BackendCredential, Imported, MAX_CREDENTIAL, Options, Plan, SERVICE_HEADING, backend,
+};
+use turnpike_model::json::{items, text};
 
-/// Create or update an API from an OpenAPI document.
+/// Create or update an API from an OpenAPI document or a running service.
+///
+/// With --backend alone, the API is transparent: it passes all requests to the service unchanged.
 ///
 /// The document can be Swagger 2.0, OpenAPI 3.0 or OpenAPI 3.1, in JSON or YAML. The command repairs
 /// what AWS would reject and reports each change. If an API is named after the document's title,
@@ -28,10 +34,13 @@ use turnpike_model::json::items;
 /// their deployments unless they use auto-deploy.
 #[derive(Args)]
 pub(super) struct Arguments {
-    /// Path or URL of the document. With --route, it is optional.
+    /// Path or URL of the document. With --backend, it is optional.
     file: Option<PathBuf>,
     #[command(flatten)]
     options: Options,
+    /// Store the token or the header line in this file as a secret, and send it to the backend.
+    #[arg(long, help_heading = SERVICE_HEADING, value_name = "FILE")]
+    backend_credential_file: Option<PathBuf>,
     #[command(flatten)]
     wait: Wait,
     /// Apply the changes without confirmation.
@@ -48,14 +57,14 @@ pub(super) struct Arguments {
 }
 
 pub(super) async fn run(arguments: Arguments) -> anyhow::Result<()> {
-    let Arguments { file, options, wait, yes, dry_run, admin, output } = arguments;
+    let Arguments { file, mut options, backend_credential_file, wait, yes, dry_run, admin, output } =
+        arguments;
+    if let Some(path) = &backend_credential_file {
+        options.set_backend_credential(read_credential(path)?);
+    }
     let source = match &file {
         Some(file) => Source::read(file).await?,
-        None if options.has_routes() => Source::empty(),
-        None => bail!(
-            "name an OpenAPI document, or proxy a whole service with --backend URL --route 'ANY /' \
-             --route 'ANY /{{proxy+}}'"
-        ),
+        None => options.without_document()?,
     };
     let remote = admin.remote()?;
     let plan = Plan::new(&remote, &options, source).await?;
@@ -63,13 +72,7 @@ pub(super) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     if wait.wait && options.stage.is_none() {
         output::mention("warning: --wait has no effect without --stage");
     }
-    if output == Output::Table {
-        output::say(output::lines(preview::of(&plan)));
-    } else {
-        preview::openings(&plan)
-            .iter()
-            .for_each(|line| output::mention(format!("warning: {line}")));
-    }
+    show_preview(&plan, output, options.is_whole_service && !dry_run);
     ensure!(
         file.is_some()
             || items(&plan.planned["changes"]).iter().all(|it| it["change"] != "removed"),
@@ -83,7 +86,8 @@ pub(super) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     }
     // A new API replaces nothing, so the one-command form needs no confirmation for it.
     let is_harmless = !plan.changes_api() || (plan.known().is_none() && options.adapts());
-    let is_confirmed = yes || is_harmless && plan.stages.misspelling.is_none();
+    let is_confirmed =
+        yes || is_harmless && plan.stages.misspelling.is_none() && plan.credential_change.is_none();
     if let Some(warning) = plan.stages.misspelling.as_ref().filter(|_| output == Output::Json) {
         output::mention(format!("warning: {warning}"));
     }
@@ -108,6 +112,33 @@ pub(super) async fn run(arguments: Arguments) -> anyhow::Result<()> {
     waited
 }
 
+fn read_credential(path: &Path) -> anyhow::Result<BackendCredential> {
+    let read = || {
+        let mut bytes = Vec::new();
+        // A longer file still has too long a credential after it is decoded.
+        File::open(path)?.take(8 * MAX_CREDENTIAL as u64).read_to_end(&mut bytes)?;
+        BackendCredential::parse(&bytes)
+    };
+    read().with_context(|| format!("can't read the credential in {}", path.display()))
+}
+
+/// If `is_brief` is set, only the changes of an existing API and the warnings are shown.
+fn show_preview(plan: &Plan, output: Output, is_brief: bool) {
+    let has_changes =
+        plan.changes_api() || plan.quota_change.is_some() || plan.credential_change.is_some();
+    let is_needed = plan.known().is_some() && (has_changes || !plan.stages.undeployed.is_empty());
+    let warnings = match output {
+        Output::Table if is_needed || !is_brief => {
+            return output::say(output::lines(preview::of(plan)));
+        }
+        Output::Table => {
+            items(&plan.planned["warnings"]).iter().map(|it| text(it).to_owned()).collect()
+        }
+        Output::Json => preview::openings(plan),
+    };
+    warnings.iter().for_each(|line| output::mention(format!("warning: {line}")));
+}
+
 async fn check_backend(options: &Options) {
     if let Some(url) = options.backend.as_ref().filter(|_| options.stage.is_some())
         && let Some(warning) = backend::check(url, &Destinations::any(), "this machine").await
@@ -121,6 +152,7 @@ async fn result(remote: &Remote, plan: &Plan, imported: &Imported) -> Vec<String
     let mut lines = vec![match plan.quota_change {
         _ if plan.changes_api() => format!("imported as {id}"),
         Some(_) => "changed the quota".to_owned(),
+        None if plan.credential_change.is_some() => "changed the credential".to_owned(),
         None => "nothing to change".to_owned(),
     }];
     if let Some(published) = &imported.published {

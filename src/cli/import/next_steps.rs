@@ -67,7 +67,9 @@ pub(crate) async fn first_steps(remote: &Remote, kind: ApiType, id: &str) -> Str
 pub(super) async fn trusting(remote: &Remote, line: String) -> String {
     let status = remote.status().await;
     match status["localAuthority"].as_str().map(shlex::try_quote) {
-        Some(Ok(path)) => line.replacen("  curl ", &format!("  curl --cacert {path} "), 1),
+        Some(Ok(path)) if line.contains(" https://") => {
+            line.replacen("  curl ", &format!("  curl --cacert {path} "), 1)
+        }
         _ => line,
     }
 }

@@ -36,7 +36,7 @@ pub(super) fn of(plan: &Plan) -> Vec<String> {
             lines.extend(section);
         }
     }
-    lines.extend(plan.quota_change.clone());
+    lines.extend(plan.quota_change.iter().chain(&plan.credential_change).cloned());
     lines
 }
 

@@ -4,6 +4,7 @@ use futures_util::future::LocalBoxFuture;
 use serde_json::Value;
 
 use turnpike_aws::protocol::Request;
+use turnpike_http::client::Destinations;
 use turnpike_mapping::query::encoded;
 use turnpike_model::json::items;
 
@@ -26,6 +27,21 @@ pub trait Client {
 
     /// An API's URL without the stage.
     fn address<'a>(&'a self, api: &'a str) -> LocalBoxFuture<'a, String>;
+
+    /// Like [`Client::address`], but prefers a host name that begins with `label`.
+    fn host_address<'a>(&'a self, label: &'a str) -> LocalBoxFuture<'a, String> {
+        self.address(label)
+    }
+
+    /// The addresses to which this process may send a request of its own for the person.
+    fn destinations(&self) -> Option<Destinations> {
+        None
+    }
+
+    /// Calls an operation of the cluster's Parameter Store.
+    fn parameter_store(&self, _operation: &'static str, _input: Value) -> Reply<'_> {
+        Box::pin(async { anyhow::bail!("only `turnpike import` can store a credential") })
+    }
 
     /// Sends a request with an optional JSON body.
     fn call(&self, method: &str, target: &str, body: Option<Value>) -> Reply<'_> {

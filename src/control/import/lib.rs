@@ -10,8 +10,10 @@ mod advice;
 mod protection;
 mod publish;
 mod stage_review;
+mod transparency;
 
 mod options;
+mod service;
 mod usage_plan;
 
 pub mod apis;
@@ -25,4 +27,6 @@ pub use client::{Client, all};
 pub use options::Options;
 pub use plan::{Imported, Plan, dry};
 pub use publish::Published;
+pub use service::{BackendCredential, MAX_CREDENTIAL, SERVICE_HEADING};
 pub use stage_review::StageReview;
+pub use transparency::root_url;

@@ -5,6 +5,8 @@ use reqwest::Url;
 use serde_json::Value;
 
 use crate::apis::ApiType;
+use crate::service::{BackendCredential, ServiceOptions};
+use crate::source::Source;
 use crate::usage_plan::Quota;
 use turnpike_mapping::query::encoded;
 use turnpike_model::http::{Cors, DEFAULT};
@@ -15,7 +17,7 @@ use turnpike_model::text::is_alphanumeric_or;
 /// The options of an import.
 #[derive(Args)]
 pub struct Options {
-    /// Proxy every operation that has no integration to this URL.
+    /// Proxy every operation that has no integration to this URL; without a document, proxy all requests.
     #[arg(long, value_name = "URL", value_parser = backend)]
     pub backend: Option<String>,
     /// Deploy the API to this stage, and print its URL.
@@ -43,7 +45,7 @@ pub struct Options {
     /// or to add an open method among protected ones.
     #[arg(long)]
     pub(crate) allow_unprotected: bool,
-    /// Type of the API [default: the existing API's type, or rest for a new API].
+    /// Type of the API [default: the existing API's type; for a new API, rest, or http if it is transparent].
     #[arg(long = "type", value_name = "TYPE", value_enum)]
     pub(crate) kind: Option<ApiType>,
     /// Update the API that has this ID.
@@ -67,6 +69,11 @@ pub struct Options {
     /// Fail without changing anything if the import has a warning.
     #[arg(long)]
     pub(crate) fail_on_warnings: bool,
+    #[command(flatten)]
+    pub(crate) service: ServiceOptions,
+    /// Whether neither a document nor a route was given, so that the API has all of the backend's paths.
+    #[arg(skip)]
+    pub is_whole_service: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, ValueEnum)]
@@ -126,7 +133,9 @@ fn origin(text: &str) -> Result<String, &'static str> {
 
 fn route(text: &str) -> Result<(Verb, String), &'static str> {
     if text == DEFAULT {
-        return Err("to proxy every path, use --route 'ANY /' --route 'ANY /{proxy+}'");
+        return Err(
+            "to proxy every path, omit the document and --route, or use --route 'ANY /' --route 'ANY /{proxy+}'",
+        );
     }
     let parsed = match text.split_whitespace().collect::<Vec<_>>()[..] {
         [verb, path] if path.starts_with('/') && !path.contains(['?', '#']) => {
@@ -160,9 +169,24 @@ impl Options {
         })
     }
 
-    /// Whether the options name routes, which can take the place of a document.
-    pub fn has_routes(&self) -> bool {
-        !self.route.is_empty()
+    /// Returns the source for an import without a document. If the options name no routes either, they
+    /// now ask for a transparent API with all paths of the backend.
+    pub fn without_document(&mut self) -> anyhow::Result<Source> {
+        anyhow::ensure!(
+            self.backend.is_some(),
+            "name an OpenAPI document, or publish a whole service with --backend URL"
+        );
+        if self.route.is_empty() {
+            self.route = ["/", "/{proxy+}"].map(|path| (Verb::Any, path.to_owned())).into();
+            self.service.transparent = true;
+            self.is_whole_service = true;
+        }
+        Ok(Source::empty())
+    }
+
+    /// Makes the import store a credential that the gateway sends to the backend.
+    pub fn set_backend_credential(&mut self, credential: BackendCredential) {
+        self.service.credential = Some(credential);
     }
 
     pub(crate) fn requires_key(&self) -> bool {
@@ -188,7 +212,11 @@ impl Options {
 
     /// Returns `true` if an option needs the document's content, and not only its bytes.
     pub fn adapts(&self) -> bool {
-        self.backend.is_some() || self.stage.is_some() || self.validate || self.requires_key()
+        self.backend.is_some()
+            || self.stage.is_some()
+            || self.validate
+            || self.requires_key()
+            || !self.service.tags().is_empty()
     }
 }
 

@@ -10,7 +10,7 @@ use crate::options::{EndpointType, Mode, Options, word};
 use crate::publish::{self, Published};
 use crate::source::Source;
 use crate::stage_review::StageReview;
-use crate::{advice, protection, usage_plan};
+use crate::{advice, protection, transparency, usage_plan};
 use turnpike_apigateway::adapter::{self, Document, Operation, Repair};
 use turnpike_apigateway::openapi;
 use turnpike_control::text_file;
@@ -36,6 +36,8 @@ struct Prepared {
     document: Option<Document>,
     /// The warnings about options that affect nothing.
     warnings: Vec<String>,
+    /// The note about a setting that the import has chosen by itself.
+    note: Option<String>,
 }
 
 /// An import that has changed nothing yet.
@@ -53,6 +55,8 @@ pub struct Plan {
     pub notes: Vec<String>,
     /// Describes the change of an existing plan's quota.
     pub quota_change: Option<String>,
+    /// Describes the replacement of the backend's credential.
+    pub credential_change: Option<String>,
     /// What the import means for the stages of an existing API.
     pub stages: StageReview,
     operations: Vec<Operation>,
@@ -75,7 +79,7 @@ impl Plan {
         source: Source,
     ) -> LocalBoxFuture<'a, anyhow::Result<Self>> {
         Box::pin(async move {
-            let Prepared { kind, source, document, mut warnings } =
+            let Prepared { kind, source, document, mut warnings, note } =
                 prepare(client, options, source).await?;
             let skipped = options.base_path.skipped();
             let mut operations =
@@ -85,23 +89,25 @@ impl Plan {
                 warnings.extend(advice::unused_options(options, document, &operations));
                 serious.extend(advice::unused_backend(options, document));
             }
+            let document = document.filter(|_| !options.is_whole_service);
             let repairs = document.map(Document::into_repairs).unwrap_or_default();
             let unproxied = without_integration(&operations, options)?;
             let import = match kind {
                 ApiType::Rest => of_rest_api(client, options, source.bytes).await?,
                 ApiType::Http => of_http_api(client, options, &source).await?,
             };
-            if options.stage.is_some() && options.requires_key() {
-                let listed = client.call("GET", "/usageplans?limit=1", None).await;
-                listed.context("can't provide an API key: failed to read the usage plans")?;
-            }
+            check_plans(client, options).await?;
             let mut planned = import.rehearse(client, options).await?;
             protection::complete(&mut operations, &planned);
-            let (mut stages, mut quota_change) = (StageReview::default(), None);
+            warnings.extend(transparency::warnings(options, &operations));
+            let mut stages = StageReview::default();
+            let (mut quota_change, mut credential_change) = (None, None);
             if let Some(api) = &import.known {
                 check_access(client, options, (kind, api), &operations, &planned).await?;
                 stages =
                     StageReview::new(client, (kind, api), options.stage.as_deref(), &planned).await;
+                credential_change =
+                    transparency::credential_change(client, options, api, &planned).await?;
                 if let Some((stage, quota)) = options.stage.as_ref().zip(options.quota.as_ref()) {
                     quota_change = usage_plan::change(client, (api, stage), quota).await?;
                 }
@@ -110,7 +116,7 @@ impl Plan {
             warnings.extend(advice::kept_protection(options, &planned));
             add_warnings(&mut planned, options, serious, warnings)?;
             let mut notes = notes(client, options, kind, &planned, &import).await?;
-            notes.extend(advice::missing_root(options, &operations));
+            notes.extend(advice::missing_root(options, &operations).into_iter().chain(note));
             notes.append(&mut stages.notes);
             Ok(Self {
                 kind,
@@ -119,6 +125,7 @@ impl Plan {
                 unproxied,
                 notes,
                 quota_change,
+                credential_change,
                 stages,
                 operations,
                 import,
@@ -156,7 +163,14 @@ impl Plan {
             let Import { verb, target, body, .. } = &self.import;
             // Even without changes, the node has to record what this document declares.
             let target = format!("{target}{}", options.command_parameters(options.mode));
+            // A stage that deploys by itself must find the credential with the change.
+            if let Some(id) = self.known() {
+                transparency::store_credential(client, options, id).await?;
+            }
             let api = client.send_document(verb, &target, body.clone()).await?;
+            if self.known().is_none() {
+                transparency::store_credential(client, options, self.kind.id(&api)).await?;
+            }
             let Some(stage) = &options.stage else { return Ok(Imported { api, published: None }) };
 
             let published =
@@ -179,6 +193,9 @@ impl Plan {
         if let Some(change) = &self.quota_change {
             result["quotaChange"] = json!(change);
         }
+        if let Some(change) = &self.credential_change {
+            result["credentialChange"] = json!(change);
+        }
         if let Some(published) = published {
             published.extend(&mut result);
         }
@@ -196,6 +213,9 @@ impl Import {
         let error = match send(options.mode).await {
             Ok(planned) if planned["kept"].is_null() && !options.cors.is_empty() => {
                 bail!("the node runs a release without --cors; upgrade it first")
+            }
+            Ok(planned) if planned["kept"].is_null() && !options.service.tags().is_empty() => {
+                bail!("the node runs a release without transparent APIs; upgrade it first")
             }
             Ok(planned) => return Ok(planned),
             Err(error) => error,
@@ -280,24 +300,18 @@ async fn prepare(
     }
     let title =
         document.as_ref().and_then(Document::title).or_else(|| openapi::title(&source.bytes));
-    let kind = match (options.kind, options.api.as_ref().or(title.as_ref())) {
-        (Some(kind), _) => kind,
-        (None, Some(api)) if !options.new => type_of(client, api).await?,
-        (None, _) => ApiType::Rest,
-    };
-    ensure!(
-        kind == ApiType::Http || options.stage.as_deref() != Some(DEFAULT),
-        "only HTTP APIs have a $default stage; choose another name or add --type http"
-    );
-    let mut warnings = Vec::new();
+    let kind = choose_type(client, options, options.api.as_ref().or(title.as_ref())).await?;
+    let (mut warnings, mut note) = (Vec::new(), None);
     if let Some(document) = &mut document {
         warnings = add_routes(options, document);
         let mut features_tag = None;
         let mut http_features = (kind == ApiType::Http).then(String::new);
-        if kind == ApiType::Http
-            && options.adapts()
-            && let Some(id) = find(client, options, kind, &title.unwrap_or_default()).await?
-        {
+        let mut known = None;
+        if kind == ApiType::Http && options.adapts() {
+            known = find(client, options, kind, &title.unwrap_or_default()).await?;
+            note = transparency::add_tags(client, options, document, known.is_none()).await;
+        }
+        if let Some(id) = known {
             let api = client.call("GET", &kind.path(&id), None).await?;
             http_features =
                 Some(shown_value(&api["tags"], FEATURES_TAG).unwrap_or_default().to_owned());
@@ -316,7 +330,36 @@ async fn prepare(
         document.adapt(&additions).map_err(invalid)?;
         source.bytes = document.changed().unwrap_or(source.bytes);
     }
-    Ok(Prepared { kind, source, document, warnings })
+    Ok(Prepared { kind, source, document, warnings, note })
+}
+
+/// Fails if the import would deploy an API for which it cannot provide a key.
+async fn check_plans(client: &dyn Client, options: &Options) -> anyhow::Result<()> {
+    if options.stage.is_some() && options.requires_key() {
+        let listed = client.call("GET", "/usageplans?limit=1", None).await;
+        listed.context("can't provide an API key: failed to read the usage plans")?;
+    }
+    Ok(())
+}
+
+/// The type in the options, or else that of the API with this name or ID.
+async fn choose_type(
+    client: &dyn Client,
+    options: &Options,
+    api: Option<&String>,
+) -> anyhow::Result<ApiType> {
+    let kind = match (options.kind, api) {
+        (Some(kind), _) => kind,
+        (None, Some(api)) if !options.new => type_of(client, api, options).await?,
+        (None, _) if options.service.transparent => ApiType::Http,
+        (None, _) => ApiType::Rest,
+    };
+    transparency::check_type(options, kind, api)?;
+    ensure!(
+        kind == ApiType::Http || options.stage.as_deref() != Some(DEFAULT),
+        "only HTTP APIs have a $default stage; choose another name or add --type http"
+    );
+    Ok(kind)
 }
 
 /// Adds the routes of the options, and returns the warnings.
@@ -379,10 +422,14 @@ async fn check_access(
     Ok(())
 }
 
-/// REST, unless only an HTTP API has this name or id.
-async fn type_of(client: &dyn Client, api: &str) -> anyhow::Result<ApiType> {
-    let is_http = ApiType::Rest.visible(client, api).await?.is_empty()
-        && !ApiType::Http.visible(client, api).await?.is_empty();
+/// REST, unless only an HTTP API has this name or id. For a transparent API, it is the other way round.
+async fn type_of(client: &dyn Client, api: &str, options: &Options) -> anyhow::Result<ApiType> {
+    let lacks_rest = ApiType::Rest.visible(client, api).await?.is_empty();
+    let has_http = async || anyhow::Ok(!ApiType::Http.visible(client, api).await?.is_empty());
+    let is_http = match options.service.transparent {
+        true => lacks_rest || has_http().await?,
+        false => lacks_rest && has_http().await?,
+    };
     Ok(if is_http { ApiType::Http } else { ApiType::Rest })
 }
 

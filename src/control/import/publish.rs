@@ -7,6 +7,7 @@ use crate::apis::ApiType;
 use crate::client::Client;
 use crate::fate::{self, Fate};
 use crate::options::Options;
+use crate::transparency;
 use crate::usage_plan::{self, Access};
 use turnpike_apigateway::adapter::{Guard, Operation};
 use turnpike_control::stage_path;
@@ -14,8 +15,10 @@ use turnpike_mapping::query::encoded;
 use turnpike_model::arn;
 use turnpike_model::connection::PASSTHROUGH_TAG;
 use turnpike_model::json::text;
+use turnpike_model::key_sources::{KEY_SOURCES_TAG, KeySource};
 use turnpike_model::rest::ROLLOUT_TAG;
 use turnpike_model::tags::{Tag, shown_value};
+use turnpike_model::transparent::TRANSPARENT_TAG;
 
 /// A deployed stage.
 pub struct Published {
@@ -32,6 +35,9 @@ pub struct Published {
     example: String,
     /// Whether that operation requires an API key.
     needs_key: bool,
+    /// How the example sends the key.
+    key_source: KeySource,
+    is_transparent: bool,
 }
 
 /// Deploys `api`. The stage also gets the tag and the usage plan that the options ask for.
@@ -58,7 +64,8 @@ pub(crate) async fn publish(
             || format!("created a deployment of the API {id}, but can't set up its usage plan");
         access = Some(provided.with_context(failure)?);
     }
-    let url = client.address(id).await + &stage_path(stage);
+    let is_transparent = kind == ApiType::Http && api["tags"][TRANSPARENT_TAG] == "on";
+    let url = url_of(client, id, stage, is_transparent).await;
     let standing = client.call("GET", &fate::path(id, stage), None).await;
     let found =
         client.call("GET", &format!("{}/stages/{}", kind.path(id), encoded(stage)), None).await;
@@ -77,6 +84,8 @@ pub(crate) async fn publish(
     Ok(Published {
         example: example.map_or("/PATH", |it| &it.path).to_owned(),
         needs_key: access.is_some() || example.map_or(operations.iter().any(has_key), has_key),
+        key_source: key_source(api),
+        is_transparent,
         api: id.to_owned(),
         stage: stage.to_owned(),
         deployment,
@@ -85,6 +94,19 @@ pub(crate) async fn publish(
         standing,
         is_direct,
     })
+}
+
+async fn url_of(client: &dyn Client, api: &str, stage: &str, is_transparent: bool) -> String {
+    if is_transparent && let Some(url) = transparency::root_url(client, api, stage).await {
+        return url;
+    }
+    client.address(api).await + &stage_path(stage)
+}
+
+/// The first of an API's key sources.
+fn key_source(api: &Value) -> KeySource {
+    let mut named = text(&api["tags"][KEY_SOURCES_TAG]).split(' ').filter_map(KeySource::parse);
+    named.next().unwrap_or(KeySource::Header)
 }
 
 async fn enable_tunnels(
@@ -178,6 +200,7 @@ impl Published {
             Some(Fate::Live) if is_hidden => {
                 vec![created, "the stage's canary gets all requests".to_owned()]
             }
+            Some(Fate::Live) if self.is_transparent => vec![format!("deployed to stage {stage}")],
             Some(Fate::Live) => vec![format!("deployed to stage {stage}: {url}")],
             Some(Fate::Pending) => vec![
                 created,
@@ -226,14 +249,29 @@ impl Published {
                     .to_owned(),
             );
         }
+        if self.is_transparent {
+            lines.extend(self.local_url_by_path().map(|url| format!("by path:    {url}")));
+            lines.push(format!("URL:        {}", self.url));
+        }
         lines.push(format!("call it:    {}", self.command()));
         lines
+    }
+
+    /// The URL for clients that cannot resolve the names below `localhost`, if the stage has such a name.
+    fn local_url_by_path(&self) -> Option<String> {
+        let (_, port) = self.url.split_once(".execute-api.localhost:")?;
+        let (api, stage) = (&self.api, stage_path(&self.stage));
+        Some(format!("http://localhost:{port}/_aws/execute-api/{api}{stage}"))
     }
 
     /// A `curl` command that calls one of the operations.
     pub fn command(&self) -> String {
         let key = self.new_key().unwrap_or("KEY");
-        let header = if self.needs_key { format!("-H 'x-api-key: {key}' ") } else { String::new() };
+        let header = match self.key_source {
+            _ if !self.needs_key => String::new(),
+            KeySource::Basic => format!("-u 'key:{key}' "),
+            source => format!("-H '{}: {}' ", source.header(), source.value(key)),
+        };
         format!("curl {header}{}{}", self.url, self.example)
     }
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::{Context, bail, ensure};
 use reqwest::{ClientBuilder, Url, redirect};
 
+use crate::backend::is_local;
 use turnpike_control::wire::MAX_BODY;
 use turnpike_http::client::{Destinations, Proxy, builder, restricted};
 
@@ -75,10 +76,7 @@ fn read_file(path: &Path) -> anyhow::Result<Vec<u8>> {
 }
 
 fn proxy(url: &Url) -> Proxy {
-    let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
-    let is_local =
-        host == "localhost" || host.parse().is_ok_and(|ip: std::net::IpAddr| ip.is_loopback());
-    if is_local { Proxy::Direct } else { Proxy::FromEnvironment }
+    if is_local(url) { Proxy::Direct } else { Proxy::FromEnvironment }
 }
 
 async fn get(client: ClientBuilder, url: Url) -> anyhow::Result<Vec<u8>> {

@@ -126,7 +126,7 @@ fn place(difference: &Value) -> (&str, String) {
     (text(&difference["of"]), member)
 }
 
-fn changes_backend(difference: &Value) -> bool {
+pub(crate) fn changes_backend(difference: &Value) -> bool {
     let host = |side: &str| text(&difference[side]).split('/').nth(2);
     difference["member"] == "integration.uri" && host("before") != host("after")
 }

@@ -11,6 +11,7 @@ use turnpike_aws::protocol;
 use turnpike_console::{Failure, Host, Login, Request, read_json};
 use turnpike_control::Control;
 use turnpike_control::wire::Call;
+use turnpike_http::client::Destinations;
 use turnpike_iam::Caller;
 use turnpike_import::source::Source;
 use turnpike_import::{Client, Imported, Options, Plan, backend};
@@ -34,7 +35,7 @@ pub(super) struct Session<'a> {
 }
 
 impl Session<'_> {
-    /// Serves the form's call. Its input has the command's options, and `body` or the URL `file`.
+    /// Serves the form's call. Its input has the command's options, and may have `body` or the URL `file`.
     pub(super) async fn import(&self, request: &Call) -> HttpResponse {
         match self.run(request).await {
             Ok(result) => HttpResponse::Ok().json(result),
@@ -49,19 +50,20 @@ impl Session<'_> {
         let mut input: Value = serde_json::from_slice(&request.body)?;
         let body = take(&mut input, "body");
         let url = take(&mut input, "file");
-        let options = Options::from_members(&input)?;
+        let mut options = Options::from_members(&input)?;
         let destinations = self.control.issuers.destinations();
         // Each call is authorized by itself. This check spares the node the work before the first.
         if !["apigateway:POST", "apigateway:PUT"].iter().any(|it| self.caller.may_be_allowed(it)) {
             return Err(Failure::new(403, "You are not authorized to import APIs.").into());
         }
-        if !body.is_string() {
+        if !body.is_string() && !url.is_null() {
             self.authorize_connections()?;
         }
         let busy = |_| Failure::new(503, "Another import is running on this node. Try again.");
         let _turn = tokio::time::timeout(MAX_WAIT, TURN.acquire()).await.map_err(busy)??;
         let mut source = match body {
             Value::String(document) => Source::new("the document".to_owned(), document.into())?,
+            _ if url.is_null() => options.without_document()?,
             _ => Source::fetch(text(&url), destinations).await?,
         };
         source.max_expansion = Some(MAX_EXPANSION);
@@ -109,5 +111,16 @@ impl Client for Session<'_> {
 
     fn address<'a>(&'a self, api: &'a str) -> LocalBoxFuture<'a, String> {
         Box::pin(async move { self.host.endpoint(api) })
+    }
+
+    fn host_address<'a>(&'a self, label: &'a str) -> LocalBoxFuture<'a, String> {
+        let local = self.control.settings.local_endpoint(label);
+        Box::pin(
+            async move { local.map_or_else(|| self.host.endpoint(label), |it| it.to_string()) },
+        )
+    }
+
+    fn destinations(&self) -> Option<Destinations> {
+        self.authorize_connections().ok().map(|()| self.control.issuers.destinations().clone())
     }
 }

@@ -106,9 +106,14 @@ pub(super) async fn create(visit: &Visit) -> Result<Page<'_>> {
         .fields(vec![selection.preset("$request.body.action")]);
     let kinds = [
         (
+            "Existing service",
+            "Puts any HTTP service behind a key and a quota. Requests and responses pass unchanged.",
+            vec![import::publish_service()],
+        ),
+        (
             "REST API",
             "Validates, transforms, caches and meters requests. You can test it here before you \
-             deploy it. If you are not sure, start with this type.",
+             deploy it.",
             vec![rest.then("/restapis/{id}"), import::create(true)],
         ),
         (

@@ -36,9 +36,43 @@ pub(crate) fn create(is_rest: bool) -> Form {
         form("import-rest", "Import REST API", true, vec![name, endpoint])
             .then("/restapis/{api/id}")
     } else {
-        form("import-http", "Import HTTP API", false, vec![name]).then("/apis/{api/apiId}")
+        let transparent = Flag.of("transparent", "Pass messages on unchanged").folded(MORE);
+        form("import-http", "Import HTTP API", false, vec![name, transparent])
+            .then("/apis/{api/apiId}")
     };
     form.with(json!({"new": true}))
+}
+
+/// The form that creates a transparent API for a whole service.
+pub(crate) fn publish_service() -> Form {
+    let hosts = "=Choose automatically|public=The public host|own=The backend's own host";
+    let fields = vec![
+        Line.of("name", "Name").required(),
+        Line.of("backend", "Backend URL").hint("Such as http://localhost:8000.").required(),
+        Line.of("stage", "Stage").preset("live").required(),
+        Line.of("quota", "Quota").hint("Such as 1000/day. Creates a usage plan and an API key."),
+        Flag.of("require-api-key", "Require an API key"),
+        Line.of("max-request-mib", "Maximum request size (MiB)")
+            .hint("Default: 10240.")
+            .folded(MORE),
+        Line.of("timeout-seconds", "Timeout (s)").hint("Default: 3600.").folded(MORE),
+        Choice.of("backend-host", "Host for the backend").among(hosts).folded(MORE),
+    ];
+    let operation = format!("turnpike Import POST {IMPORT_PATH} | turnpike import");
+    Form::new("publish-service", "Publish service", &operation)
+        .with(json!({"new": true}))
+        .fields(fields)
+        .plan(|call| Ok(vec![without_unset_flags(call)]))
+        .review(changes)
+        .receipt(deployed)
+        .then("/apis/{api/apiId}")
+}
+
+fn without_unset_flags(mut call: Call) -> Call {
+    if let Value::Object(members) = &mut call.input {
+        members.retain(|_, value| *value != false);
+    }
+    call
 }
 
 fn form(id: &str, title: &str, is_rest: bool, own: Vec<Field>) -> Form {
@@ -72,9 +106,8 @@ fn form(id: &str, title: &str, is_rest: bool, own: Vec<Field>) -> Form {
             }
             if let Value::Object(members) = &mut call.input {
                 members.entry("file").or_insert("openapi.yaml".into());
-                members.retain(|_, value| *value != false);
             }
-            Ok(vec![call])
+            Ok(vec![without_unset_flags(call)])
         })
         .review(changes)
         .receipt(deployed)
