@@ -190,14 +190,13 @@ impl Node {
         let (cluster, catalog, reporter, _reports) = join(&config, &options).await?;
         let (encryption, root, iam) = secrets(&config, &cluster, &catalog, &clock).await?;
         let settings = settings(&config, &options, &root, &ports)?;
-        let owner = owner(&config, &options);
         let plane = DataPlane::start(setup, &ports, &catalog, &clock, &iam, &recorder).await?;
         let reach = reach((&config, &settings), &catalog, &clock, &plane, &iam, &ports).await?;
         let control = control(catalog, &clock, iam, &reach, &plane, settings);
         let (control, stacks) = services::add(control, &config, &reach, &plane, &options, admin);
         let shared = Shared {
             rehearsals: Default::default(),
-            management: plane.management(&config, &owner),
+            management: plane.management(&config, &owner(&config, &options)),
             service: service(&config, &cluster, &plane.connections, &clock),
             connection_limiter: plane.connection_limiter(&config),
             monitor: plane.monitor(&cluster, &clock),
@@ -209,7 +208,7 @@ impl Node {
             directory: plane.directory,
             portals: plane.portals,
             clock,
-            owner,
+            owner: owner(&config, &options),
             limits: config.limits,
             connections: config.connections,
             reach,

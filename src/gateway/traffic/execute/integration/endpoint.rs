@@ -33,8 +33,7 @@ pub(super) async fn call(
     outcome: &mut Outcome,
 ) -> Result<http1::Answer, Refusal> {
     log_lines::sending(outcome, call);
-    let (started, mut exchange) = (Instant::now(), Exchange::new(true));
-    let mut group = None;
+    let (started, mut exchange, mut group) = (Instant::now(), Exchange::new(true), None);
     if let CompiledIntegration::Http(http) = &routed.method.integration {
         exchange.is_buffered = !http.streams && buffers(http, outcome.context());
         if let Some(via) = &http.via {
@@ -77,10 +76,7 @@ pub(super) async fn call(
         protocol::conclude(extension, &mut answer, group.as_deref(), outcome);
     }
     if outcome.context().public.is_some() {
-        transparent::correct_locations(&mut answer.headers, call, &exchange, outcome.context());
-        if answer.status == 401 && outcome.had_key_in_authorization {
-            outcome.relay.get_or_insert_default().advice = Some(NO_CREDENTIAL);
-        }
+        conclude_transparent(&mut answer, call, &exchange, outcome);
     }
     if matches!(answer.body, Body::Stream { .. }) {
         outcome.integration_status = Some(answer.status);
@@ -89,6 +85,20 @@ pub(super) async fn call(
         result?;
     }
     Ok(answer)
+}
+
+/// Corrects a response for a transparent API, and explains a 401 that the API key may have caused.
+#[inline(never)]
+fn conclude_transparent(
+    answer: &mut http1::Answer,
+    call: &http1::Call,
+    exchange: &Exchange,
+    outcome: &mut Outcome,
+) {
+    transparent::correct_locations(&mut answer.headers, call, exchange, outcome.context());
+    if answer.status == 401 && outcome.had_key_in_authorization {
+        outcome.relay.get_or_insert_default().advice = Some(NO_CREDENTIAL);
+    }
 }
 
 /// Whether an integration without the transfer mode `STREAM` buffers responses.

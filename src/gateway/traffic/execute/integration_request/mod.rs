@@ -46,8 +46,7 @@ pub(super) async fn prepare(
         key_identity::replace_key(&mut routed, outcome);
         transparent::allow_pauses(outcome);
     }
-    let mut overrides = None;
-    let method = routed.method.clone();
+    let (method, mut overrides) = (routed.method.clone(), None);
     let mut call = match &method.integration {
         CompiledIntegration::Http(http) => {
             let trace = trace_header(outcome.context());

@@ -18,6 +18,7 @@ use crate::execute::transform::http_mapping::{self, Changed, Message};
 use crate::execute::transparent;
 use crate::message::{Head, Refusal};
 use crate::stage::{CompiledHttp, HttpTarget, TargetKind};
+use turnpike_aws::client::PrivateTarget;
 use turnpike_http::client::{Origin, http1};
 use turnpike_http::{Body, FieldValue, Headers, Known};
 use turnpike_mapping::path;
@@ -48,24 +49,14 @@ pub(in crate::execute) async fn called(
     headers.append_text(Known::TraceId, trace);
     let (origin, mut target, query) = match &integration.kind {
         TargetKind::Private(private) => {
-            let server = match backends.balancers.listener(private.arn()) {
-                Some(listener) => Ok(listener),
-                None => {
-                    let pools = backends.balancers.pools();
-                    Box::pin(private.server(&backends.aws, &backends.client, pools)).await
-                }
-            };
             // Load balancers choose their targets by the host that the caller asked for.
             if !headers.has(Known::Host) {
                 headers.append_text(Known::Host, &request.host);
             }
             let path =
                 public.map_or_else(|| context.with_stage(&routed.path), |it| it.1.path.clone());
-            (
-                server.map_err(Refusal::network)?,
-                path,
-                request.uri.query().unwrap_or_default().into(),
-            )
+            let query = request.uri.query().unwrap_or_default().into();
+            (private_server(private, backends).await?, path, query)
         }
         _ => address(routed, http, context)?,
     };
@@ -93,6 +84,18 @@ pub(in crate::execute) async fn called(
         transparent::complete(&mut call, context);
     }
     Ok(call)
+}
+
+/// The server behind a private integration.
+async fn private_server(
+    private: &PrivateTarget,
+    backends: &Backends,
+) -> Result<Arc<Origin>, Refusal> {
+    if let Some(listener) = backends.balancers.listener(private.arn()) {
+        return Ok(listener);
+    }
+    let pools = backends.balancers.pools();
+    Box::pin(private.server(&backends.aws, &backends.client, pools)).await.map_err(Refusal::network)
 }
 
 /// The target for a path that a mapping has set.
