@@ -36,11 +36,10 @@ def test_the_quickstart_and_what_it_says_to_try(tmp_path, ports):
         assert "'stageName': 'dev'" in run(boto, tmp_path)
         one = run(curl + "/2", tmp_path)
         assert json.loads(one)["type"] == "cat"
-        # The examples of the README and of the import, in the same directory.
-        script = STOP_SERVICES + block("readme_service") + CALL_IT.format(block("readme_import"))
-        said = run(replaced(script + block("openapi"), ports), tmp_path)
-        assert said.count('["Middlemarch"]') == 2
-        assert "1000 requests per day" in said and "deployed to stage dev: https://" in said
+        # The example of the import, in the same directory.
+        script = STOP_SERVICES + block("sample_service") + CALL_IT.format(block("openapi"))
+        said = run(replaced(script, ports), tmp_path)
+        assert said.count('["Middlemarch"]') == 2 and "deployed to stage dev: https://" in said
         # For other shells, and for Terraform.
         program = pathlib.Path(BINARY).resolve()
         assert "set -gx AWS_ACCESS_KEY_ID" in run(f"{program} env --shell fish", tmp_path)
@@ -57,6 +56,25 @@ def test_the_quickstart_and_what_it_says_to_try(tmp_path, ports):
         assert (
             fetch(f"http://127.0.0.1:{ports['4566']}/_aws/execute-api/{api}/dev/pets").status == 200
         )
+
+
+def test_the_readme_publishes_a_service_that_needs_nothing_installed(tmp_path, ports):
+    (tmp_path / "docs").mkdir()
+    (tmp_path / "docs" / "served.md").touch()
+    *service, publish = block("readme_import").splitlines(keepends=True)
+    assert publish == block("service_import")
+    # A person takes longer to enter the next command than the service takes to start.
+    service.append("curl -sI --retry 30 --retry-connrefused -o /dev/null http://localhost:8000\n")
+    script = "".join(
+        [STOP_SERVICES, *service, CALL_IT.format(publish), block("service_credential")]
+    )
+    with quickstart(tmp_path, ports):
+        assert 'href="served.md"' in run(replaced(script, ports), tmp_path)
+    printed = (tmp_path / "printed").read_text().splitlines()
+    assert len(printed) <= 8 and "1000 requests per day" in "".join(printed)
+    assert re.fullmatch(
+        rf"URL: +http://\w+-live.execute-api.localhost:{ports['4566']}", printed[-2]
+    )
 
 
 def test_getting_started_from_top_to_bottom(tmp_path, ports):
