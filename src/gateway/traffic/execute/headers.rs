@@ -160,10 +160,18 @@ pub(crate) fn write_forwarded_hop(peer: &Peer, host: &[u8], secure: bool, chain:
         write_client(*address, chain);
     }
     // A port and an IPv6 address have a colon, which a token cannot contain.
-    let quote: &[u8] = if host.contains(&b':') { b"\"" } else { b"" };
-    let scheme: &[u8] = if secure { b";proto=https" } else { b";proto=http" };
-    for part in [b";host=", quote, host, quote, scheme] {
-        chain.extend_from_slice(part);
+    let is_quoted = host.iter().rev().any(|byte| *byte == b':');
+    chain.extend_from_slice(b";host=");
+    if is_quoted {
+        chain.push(b'"');
+    }
+    chain.extend_from_slice(host);
+    if is_quoted {
+        chain.push(b'"');
+    }
+    chain.extend_from_slice(b";proto=http");
+    if secure {
+        chain.push(b's');
     }
 }
 

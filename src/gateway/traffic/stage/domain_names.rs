@@ -83,6 +83,7 @@ impl DomainNames {
     }
 
     /// The ID that a host names an API by, in lower case.
+    #[inline(always)]
     pub fn api_of(&self, host: &str) -> Option<String> {
         let domain = self.of_apis.as_deref()?;
         let (api, rest) = host.strip_suffix('.').unwrap_or(host).split_once('.')?;
