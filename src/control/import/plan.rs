@@ -36,7 +36,7 @@ struct Prepared {
     document: Option<Document>,
     /// The warnings about options that affect nothing.
     warnings: Vec<String>,
-    /// The note about a setting that the import has chosen by itself.
+    /// The note about a setting that the import has chosen automatically.
     note: Option<String>,
 }
 
@@ -163,7 +163,7 @@ impl Plan {
             let Import { verb, target, body, .. } = &self.import;
             // Even without changes, the node has to record what this document declares.
             let target = format!("{target}{}", options.command_parameters(options.mode));
-            // A stage that deploys by itself must find the credential with the change.
+            // An auto-deploy stage serves the change at once, so the credential is stored first.
             if let Some(id) = self.known() {
                 transparency::store_credential(client, options, id).await?;
             }
@@ -342,7 +342,7 @@ async fn check_plans(client: &dyn Client, options: &Options) -> anyhow::Result<(
     Ok(())
 }
 
-/// The type in the options, or else that of the API with this name or ID.
+/// The type in the options, or else the existing API's type.
 async fn choose_type(
     client: &dyn Client,
     options: &Options,

@@ -35,7 +35,7 @@ pub(super) fn read(catalog: &Catalog, api: &ApiId) -> Result<Option<String>, Err
     Ok(version.map(|version| version.value.trim().to_owned()))
 }
 
-/// Whether a key of the catalog is that of the parameter with an API's credential.
+/// Whether a catalog key names the parameter with an API's credential.
 pub(super) fn has_key(api: &ApiId, key: &str) -> bool {
     keys::parameter::<()>(&credential_parameter(api.as_str())).as_str() == key
 }

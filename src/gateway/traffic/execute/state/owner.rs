@@ -39,8 +39,8 @@ pub struct PublicSite {
     pub path: String,
 }
 
-/// The limits that an operator has set explicitly on a node. They cap those of transparent APIs,
-/// to which the node's defaults do not apply.
+/// The limits that an operator has set explicitly on a node. They cap transparent APIs, to which
+/// the node's defaults do not apply.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NodeCaps {
     /// `--max-request-mib`, in bytes.
