@@ -2,12 +2,14 @@
 
 import base64
 import contextlib
+import itertools
 import json
 
 import pytest
 
-from conftest import eventually, fetch
+from conftest import eventually, fetch, nodes
 from consoles import Visitor, words
+from http_apis import url
 from imports import PREFLIGHT
 from passthrough import command
 from plans import make_key, make_plan
@@ -66,14 +68,14 @@ def test_the_backend_gets_the_identity_of_a_key_and_never_its_value(one, service
 def test_a_rest_api_and_its_portal_use_the_named_source(one, backend):
     route = ["--route", "GET /pets", "--backend", f"http://{backend}", "--stage", "live"]
     made = command(one, "import", "--name", "bearers", *route, "--require-api-key")
-    api, key, url = made["api"]["id"], made["apiKey"]["value"], made["url"] + "/pets"
+    api, key, pets = made["api"]["id"], made["apiKey"]["value"], made["url"] + "/pets"
     bearer = {"Authorization": f"Bearer {key}"}
-    assert fetch(url, headers=bearer).status == 403
+    assert fetch(pets, headers=bearer).status == 403
     arn = f"arn:aws:apigateway:us-east-1::/restapis/{api}"
     one.client().tag_resource(resourceArn=arn, tags={"turnpike:key-sources": "bearer"})
     one.client().create_deployment(restApiId=api, stageName="live")
-    assert fetch(url, headers={"x-api-key": key}).status == 401
-    echo = fetch(url, headers=bearer).text
+    assert fetch(pets, headers={"x-api-key": key}).status == 401
+    echo = fetch(pets, headers=bearer).text
     assert "X-Turnpike-Key-Id" in echo and key not in echo
 
     product = Product(one.client("apigatewayv2"))
@@ -146,3 +148,30 @@ def test_a_preflight_without_a_key_gets_neither_the_credential_nor_a_body(one, s
             service, "OPTIONS /a", *PREFLIGHT.items(), keyed=False, response=response
         )
         assert (received["authorization"], answer.status, answer.body()) == (None, status, b"")
+
+
+def test_an_open_route_does_not_pass_a_key_on(one, service):
+    api, client = Published([one], service.url), one.client("apigatewayv2")
+    target = client.create_integration(ApiId=api.id, **url(f"{service.url}/open"))["IntegrationId"]
+    client.create_route(ApiId=api.id, RouteKey="GET /open", Target=f"integrations/{target}")
+    client.create_deployment(ApiId=api.id, StageName="live")
+    key, own = ("Authorization", f"Bearer {api.key}"), ("Authorization", "Bearer own")
+    for fields in ([key], [key, own], [own]):
+        received, _ = api.through(service, "GET /open", *fields)
+        assert api.key not in str(received.fields)
+    assert received["authorization"] == "Bearer own"
+
+
+def test_a_backup_keeps_the_credential_and_a_conversion_reports_its_loss(service, tmp_path):
+    (tmp_path / "token").write_text(SECRET)
+    (tmp_path / "new").mkdir()
+    backup = tmp_path / "backup"
+    with nodes(tmp_path, 1) as old, nodes(tmp_path / "new", 1) as new:
+        api = Published(old, service.url, "--backend-credential-file", tmp_path / "token")
+        for node, verb in [(old[0], "backup"), (new[0], "restore")]:
+            done = node.command("cluster", verb, backup)
+            assert done.returncode == 0, done.stderr
+        assert SECRET.encode() not in backup.read_bytes()
+        api.nodes = itertools.cycle(new)
+        assert api.through(service, "GET /a")[0]["authorization"] == f"Bearer {SECRET}"
+        assert "backend credential" in new[0].command("convert", api.id).stdout
