@@ -7,6 +7,7 @@
 mod change_set;
 mod client;
 mod definition;
+mod drift;
 mod engine;
 mod exports;
 mod handler;
