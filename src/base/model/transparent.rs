@@ -21,6 +21,9 @@ pub const CREDENTIAL_TAG: &str = "turnpike:backend-credential-header";
 pub const DEPENDENT_TAGS: [&str; 4] =
     [MAX_REQUEST_TAG, TIMEOUT_TAG, BACKEND_HOST_TAG, CREDENTIAL_TAG];
 
+/// The key of the response mappings for every status that has none of its own.
+pub const ANY_STATUS: &str = "default";
+
 /// The highest value of [`MAX_REQUEST_TAG`], which is 1 TiB.
 pub const MAX_REQUEST_MIB: u32 = 1 << 20;
 /// The highest value of [`TIMEOUT_TAG`], which is a week.

@@ -12,6 +12,7 @@ use turnpike_model::arn;
 use turnpike_model::balancer::{ResourceKind, ResourceName};
 use turnpike_model::http::{Api, Integration, IntegrationResponse, RestFeature, Subtype};
 use turnpike_model::rest::{ConnectionType, IntegrationType, Strings, Verb};
+use turnpike_model::transparent::{ANY_STATUS, is_transparent};
 
 /// Maximum number of parameter mappings of one message.
 const MAX_MAPPINGS: usize = 100;
@@ -25,7 +26,7 @@ pub(super) fn check(api: &Api, integration: &Integration) -> Result<(), Error> {
         integration.template_selection_expression.is_some(),
     )])?;
     match is_proxy(integration) {
-        true => check_proxy(integration)?,
+        true => check_proxy(api, integration)?,
         false => check_templated(api, integration)?,
     }
     let is_function =
@@ -81,7 +82,7 @@ pub(crate) fn unlinked_listener(integration: &Integration) -> Option<&str> {
         .then_some(uri)
 }
 
-fn check_proxy(integration: &Integration) -> Result<(), Error> {
+fn check_proxy(api: &Api, integration: &Integration) -> Result<(), Error> {
     if has_entries(integration.request_templates.as_ref()) {
         return Err(not_for_type("RequestTemplates", integration));
     }
@@ -92,7 +93,9 @@ fn check_proxy(integration: &Integration) -> Result<(), Error> {
         check_mappings(mappings, Direction::Request)?;
     }
     for (status, mappings) in integration.response_parameters.iter().flatten() {
-        check_status(status)?;
+        if status != ANY_STATUS || !is_transparent(api) {
+            check_status(status)?;
+        }
         check_mappings(mappings, Direction::Response)?;
     }
     Ok(())

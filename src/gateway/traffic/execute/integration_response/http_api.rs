@@ -49,7 +49,8 @@ pub(super) async fn map(
         _ => return Err(Malformed.into()),
     };
     let mut mapped = Mapped { status, headers, body, author, is_bytes: false };
-    if let Some((_, mappings)) = target.responses.iter().find(|(known, _)| *known == status) {
+    let mut all = target.responses.iter();
+    if let Some((_, mappings)) = all.find(|(known, _)| known.is_none_or(|known| known == status)) {
         let names = outcome.context().method().map(|it| it.response_variables.clone());
         if let Some(names) = names.filter(|names| !names.is_empty()) {
             access_log::share(outcome, status, &names);

@@ -26,8 +26,9 @@ pub struct HttpTarget {
     pub kind: TargetKind,
     /// Changes of the request.
     pub request: Mappings,
-    /// Changes of the response, by the integration's status.
-    pub responses: Vec<(StatusCode, Mappings)>,
+    /// Changes of the response, by the integration's status. An entry without a status is last,
+    /// and applies to all others.
+    pub responses: Vec<(Option<StatusCode>, Mappings)>,
 }
 
 /// What an integration of an HTTP API calls.
@@ -99,17 +100,12 @@ impl HttpTarget {
             }
         };
         let response = |(status, mappings): (&String, &Strings)| {
-            Some((status.parse().ok()?, Mappings::new(mappings, Direction::Response, variables)))
+            (status.parse().ok(), Mappings::new(mappings, Direction::Response, variables))
         };
         Self {
             kind,
             request: Mappings::new(&parameters, Direction::Request, variables),
-            responses: integration
-                .response_parameters
-                .iter()
-                .flatten()
-                .filter_map(response)
-                .collect(),
+            responses: integration.response_parameters.iter().flatten().map(response).collect(),
         }
     }
 }
