@@ -76,7 +76,9 @@ features! {
     }
     5 {
         BEHAVIOR_0_5 = "the behavior version 0.5",
+        DRIFT_REVERSAL = "updates that revert drift",
         LITERAL_PATHS = "the tag turnpike:paths",
+        OWN_RESOURCES = "API files, ExactProperties and Turnpike's own resource types",
         PREFIXED_TAGS = "this name of a tag",
         STREAM_LIFETIMES = "the tag turnpike:max-stream-seconds",
         USAGE_REPORTS = "reports of usage",

@@ -1,65 +1,182 @@
-//! Drift: where a resource differs from the properties that its template has set.
+//! Drift: where a resource differs from the properties that its template has set, and from those
+//! that its attribute `ExactProperties` names.
+
+use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
 use crate::definition::Definition;
 use crate::handler::{Context, Step};
 use crate::resource_type;
-use crate::stack::Resource;
-use crate::template::{MASK, Secrets, members, scalar, text};
+use crate::resources::tags;
+use crate::stack::{Instance, Resource};
+use crate::template::structure::EXACT;
+use crate::template::{MASK, Secrets, items, members, scalar, text};
 use turnpike_control::system_tags;
 use turnpike_control::wire::{Error, if_found};
+use turnpike_model::json::children;
+use turnpike_model::rest::behavior::BEHAVIOR_TAG;
+use turnpike_model::tags::Tag;
 use turnpike_model::work;
 use turnpike_observe::clock::rfc3339_millis;
 
-/// `None` if the resource's type is not checked.
+/// A resource's properties beside those of its template.
+struct Comparison {
+    expected: Value,
+    /// `None` if the resource has been deleted.
+    actual: Option<Value>,
+    secrets: Secrets,
+    /// The `PropertyDifference`s.
+    differences: Vec<Value>,
+    /// The names of the properties that have a difference.
+    drifted: Vec<String>,
+}
+
+/// A resource's `StackResourceDrift`. Returns `None` if the resource's type is not checked.
 pub(crate) async fn drift(
     context: &Context<'_>,
     definition: &Definition,
     resource: &Resource,
 ) -> Result<Option<Value>, Error> {
-    let Some(current) = &resource.current else { return Ok(None) };
-    let step = Step::new(context, resource, current.clone());
-    // The names of properties are never secret.
-    let all = definition.secrets_of(current);
-    let each = members(&current.properties).map(|(name, _)| (name.clone(), all.of(name).clone()));
-    let secrets = Secrets::Members(each.filter(|(_, secrets)| secrets.any()).collect());
-    let read = if_found((resource_type(&resource.kind)?.read)(&step).await);
-    let actual = match secrets.withhold(&format!("Reading resource {}", resource.name), read)? {
-        Some(None) => return Ok(None),
-        found => found.flatten().map(without_system_tags),
+    let Some(found) = Comparison::of(context, definition, resource).await? else { return Ok(None) };
+    let Comparison { expected, actual, secrets, differences, .. } = found;
+    let status = match &actual {
+        None => "DELETED",
+        Some(_) if differences.is_empty() => "IN_SYNC",
+        Some(_) => "MODIFIED",
     };
-    let is_compared =
-        |name: &String| actual.as_ref().is_some_and(|actual| actual.get(name).is_some());
-    let compared = |all: &Value| -> Value {
-        members(&current.properties)
-            .filter(|(name, _)| is_compared(name))
-            .map(|(name, _)| (name, all[name].clone()))
-            .collect()
-    };
-    let (expected, actual, mut found) =
-        (compared(&current.properties), actual.as_ref().map(compared), Vec::new());
-    actual.iter().for_each(|actual| compare("", &expected, actual, &secrets, &mut found));
-    work::check()?;
     Ok(Some(json!({
         "StackId": context.stack.arn,
         "LogicalResourceId": resource.name,
-        "PhysicalResourceId": current.id,
+        "PhysicalResourceId": resource.current.as_ref().map(|current| &current.id),
         "ResourceType": resource.kind,
         "ExpectedProperties": shown(&expected, &secrets),
         "ActualProperties": actual.as_ref().map(|actual| shown(actual, &secrets)),
-        "PropertyDifferences": found,
-        "StackResourceDriftStatus": if actual.is_none() { "DELETED" } else if found.is_empty() { "IN_SYNC" } else { "MODIFIED" },
+        "PropertyDifferences": differences,
+        "StackResourceDriftStatus": status,
         "Timestamp": rfc3339_millis(context.stacks.store.clock.millis()),
     })))
 }
 
-/// No template declares these tags. In a map they are ignored anyway, like all extra members.
-fn without_system_tags(mut actual: Value) -> Value {
-    if let Some(Value::Array(tags)) = actual.get_mut("Tags") {
-        tags.retain(|tag| !text(&tag["Key"]).starts_with(system_tags::PREFIX));
+/// Records a resource's drift, so that its next step reverts the drift. A modified resource then
+/// looks like one whose update has failed, and a deleted resource like one that was never created.
+pub(crate) async fn record(
+    context: &Context<'_>,
+    definition: &Definition,
+    resource: &mut Resource,
+) -> Result<(), Error> {
+    let Some(found) = Comparison::of(context, definition, resource).await? else { return Ok(()) };
+    match (&found.actual, &mut resource.current) {
+        (Some(_), _) if found.drifted.is_empty() => {}
+        // The creation of a setting overwrites it, whereas its update may have nothing to change.
+        (Some(actual), Some(current)) if !resource_type(&resource.kind)?.is_setting => {
+            let attempted = current.attempted.get_or_insert_with(|| current.properties.clone());
+            found.drifted.iter().for_each(|name| attempted[name] = actual[name].clone());
+        }
+        _ => resource.current = None,
     }
-    actual
+    Ok(())
+}
+
+impl Comparison {
+    async fn of(
+        context: &Context<'_>,
+        definition: &Definition,
+        resource: &Resource,
+    ) -> Result<Option<Self>, Error> {
+        let Some(current) = &resource.current else { return Ok(None) };
+        let step = Step::new(context, resource, current.clone());
+        // The names of properties are never secret.
+        let all = definition.secrets_of(current);
+        let declared = members(&current.properties).map(|(name, _)| name);
+        let each = declared.map(|name| (name.clone(), all.of(name).clone()));
+        let secrets = Secrets::Members(each.filter(|(_, secrets)| secrets.any()).collect());
+        let read = if_found((resource_type(&resource.kind)?.read)(&step).await);
+        let read = secrets.withhold(&format!("Reading resource {}", resource.name), read)?;
+        let (differences, drifted) = (Vec::new(), Vec::new());
+        let mut this = Self { expected: json!({}), actual: None, secrets, differences, drifted };
+        match read {
+            Some(None) => return Ok(None),
+            Some(Some(actual)) => this.add_properties(current, actual),
+            None => {}
+        }
+        work::check()?;
+        Ok(Some(this))
+    }
+
+    fn add_properties(&mut self, current: &Instance, mut found: Value) {
+        let exact: BTreeSet<_> = items(&current.policies[EXACT]).iter().map(text).collect();
+        let declared_tags = tags::of(&current.properties);
+        // Even exact tags may have other people's labels, and the version that an upgrade has set.
+        let is_setting = |key: &str| Tag::named(key).is_some() && key != BEHAVIOR_TAG;
+        let is_meant = |key: &str| match exact.contains("Tags") {
+            true => declared_tags.contains_key(key) || is_setting(key),
+            false => !key.starts_with(system_tags::PREFIX),
+        };
+        match found.get_mut("Tags") {
+            Some(Value::Array(all)) => all.retain(|tag| is_meant(text(&tag["Key"]))),
+            Some(Value::Object(all)) if exact.contains("Tags") => {
+                all.retain(|key, _| is_meant(key))
+            }
+            _ => {}
+        }
+        let declared = members(&current.properties).map(|(name, _)| name.as_str());
+        let undeclared = exact.iter().copied().filter(|it| current.properties.get(it).is_none());
+        let mut compared = json!({});
+        for name in declared.chain(undeclared) {
+            let Some(actual) = found.get(name) else { continue };
+            let (expected, secrets) = (&current.properties[name], self.secrets.of(name));
+            let (path, known) = (format!("/{name}"), self.differences.len());
+            if !expected.is_null() {
+                compare(&path, expected, actual, secrets, &mut self.differences);
+                self.expected[name] = expected.clone();
+            }
+            if exact.contains(name) && !secrets.any() {
+                find_additions(&path, expected, actual, &mut self.differences);
+            }
+            if self.differences.len() > known {
+                self.drifted.push(name.to_owned());
+            }
+            compared[name] = actual.clone();
+        }
+        self.actual = Some(compared);
+    }
+}
+
+/// Notes a `PropertyDifference` for each value that only the actual resource has.
+fn find_additions(path: &str, expected: &Value, actual: &Value, found: &mut Vec<Value>) {
+    match (expected, actual) {
+        _ if work::spend(path.len()).is_err() => {}
+        (Value::Null, _) if is_blank(actual) => {}
+        (Value::Null, _) => found.push(json!({
+            "PropertyPath": path,
+            "ExpectedValue": "null",
+            "ActualValue": shown(actual, &Secrets::NONE),
+            "DifferenceType": "ADD",
+        })),
+        (Value::Object(_), Value::Object(all)) => all.iter().for_each(|(name, member)| {
+            find_additions(&format!("{path}/{name}"), &expected[name], member, found)
+        }),
+        (Value::Array(declared), Value::Array(all)) => {
+            for (index, item) in all.iter().enumerate() {
+                // An item without a counterpart is already a difference of the list.
+                if let Some(own) = declared.iter().find(|own| agrees(own, item)) {
+                    find_additions(&format!("{path}/{index}"), own, item, found);
+                }
+            }
+        }
+        _ => {}
+    }
+}
+
+/// Whether a value is what a service shows for a property that is not set.
+fn is_blank(value: &Value) -> bool {
+    match value {
+        Value::Null | Value::Bool(false) => true,
+        Value::Bool(true) | Value::Number(_) => false,
+        Value::String(text) => text.is_empty(),
+        Value::Array(_) | Value::Object(_) => children(value).all(is_blank),
+    }
 }
 
 /// A value as text. Where the template has a secret, the actual value is masked too.

@@ -9,9 +9,10 @@ use crate::definition::{self, Definition};
 use crate::handler::{Declared, Shape};
 use crate::stack::{Instance, Output, Resource, STACK_TYPE, Stack};
 use crate::template::references::{Graph, dependencies, in_order};
+use crate::template::structure::EXACT;
 use crate::template::{
-    Lookup, MASK, Scope, Secrets, Target, UNKNOWN, check_size, format_error, has_unknown, members,
-    text,
+    Lookup, MASK, Scope, Secrets, Target, UNKNOWN, check_size, format_error, has_unknown, items,
+    members, text,
 };
 use crate::{Stacks, resource_type};
 use turnpike_control::wire::Error;
@@ -138,6 +139,15 @@ impl Wanted {
                 )));
             }
             policies[policy] = value;
+        }
+        if let Some(exact) = declared.get(EXACT) {
+            let mut names = items(exact).iter().map(text);
+            if let Some(unknown) = names.find(|it| shape.of(it).is_none()) {
+                return Err(format_error(format!(
+                    "{EXACT} of resource {name} has {unknown}, which is no property of {kind}"
+                )));
+            }
+            policies[EXACT] = exact.clone();
         }
         // Mappings can make values deeper than the template is, and they have to be read again.
         [&properties, &policies].into_iter().try_for_each(check_size)?;

@@ -11,7 +11,7 @@ use crate::plan::{self, Wanted, changed};
 use crate::stack::{Instance, OnFailure, Resource, Status};
 use crate::template::references::Graph;
 use crate::template::{Scope, has_unknown, members, template_error, text};
-use crate::{definition, resource_type, warnings};
+use crate::{definition, drift, resource_type, warnings};
 use turnpike_catalog::{Edit, Feature};
 use turnpike_control::system_tags;
 use turnpike_control::wire::Error;
@@ -131,7 +131,10 @@ impl<'a> Phase<'a> {
             resource.obsolete.extend(resource.current.replace(before));
             self.end(resource, false, None).await?;
         }
-        let wanted = self.wanted(scope, &resource.name).await;
+        let wanted = match self.record_drift(resource).await {
+            Ok(()) => self.wanted(scope, &resource.name).await,
+            Err(error) => Err(error),
+        };
         let mut wanted = match wanted.and_then(known) {
             Ok(wanted) => wanted,
             Err(error) => {
@@ -173,6 +176,16 @@ impl<'a> Phase<'a> {
         } else {
             Ok(())
         }
+    }
+
+    /// Records a resource's drift if the operation reverts drift. A step that has begun has the record.
+    async fn record_drift(&self, resource: &mut Resource) -> Result<(), Error> {
+        let stack = &self.context.stack;
+        let is_untouched = resource.step.is_none() && resource.phase != stack.phase;
+        if stack.operation.reverts_drift && !self.is_rollback() && is_untouched {
+            Box::pin(drift::record(self.context, &self.definition, resource)).await?;
+        }
+        Ok(())
     }
 
     async fn create(&self, resource: &mut Resource, wanted: Wanted) -> Result<(), Error> {

@@ -98,6 +98,11 @@ impl Shape {
         self.member(name).map(|member| &member.shape)
     }
 
+    /// The names of an object's members.
+    pub(crate) fn names(&self) -> impl Iterator<Item = &'static str> {
+        self.members().iter().map(|member| member.name)
+    }
+
     /// Whether a change of this property replaces the resource.
     pub(crate) fn replaces(&self, property: &str) -> bool {
         self.member(property).is_some_and(|member| member.replaces)

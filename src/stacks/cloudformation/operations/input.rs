@@ -6,6 +6,7 @@ use crate::policy;
 use crate::prepare::{Preparation, Prepared, Proposal};
 use crate::stack::{OnFailure, Operation, Stack};
 use crate::template::{Secrets, listed, members, text};
+use turnpike_catalog::Feature;
 use turnpike_control::tag_limits;
 use turnpike_control::wire::Error;
 use turnpike_control::wire::aws_json::told;
@@ -111,6 +112,18 @@ impl Target<'_> {
             retains_except_on_create: self.form.is_set("RetainExceptOnCreate"),
             ..Operation::default()
         })
+    }
+
+    /// Reads `DeploymentMode`, which AWS has only for change sets.
+    pub(super) async fn reverts_drift(&self) -> Result<bool, Error> {
+        match self.form.get("DeploymentMode") {
+            None => Ok(false),
+            Some("REVERT_DRIFT") => {
+                let supported = self.store.catalog.require(Feature::DRIFT_REVERSAL).await;
+                supported.map(|()| true).map_err(|missing| Error::validation(missing.to_string()))
+            }
+            Some(_) => Err(Error::validation("DeploymentMode must be REVERT_DRIFT.")),
+        }
     }
 
     /// The stack, if the call repeats the one that has begun its operation.

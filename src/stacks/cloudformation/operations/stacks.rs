@@ -83,12 +83,21 @@ impl<'a> Target<'a> {
         // AWS applies transforms only after it has accepted the update.
         let is_same = prepared.is_same
             && structure::transforms(&parse(&prepared.definition.original)?).is_empty();
+        let operation =
+            Operation { reverts_drift: self.reverts_drift().await?, ..self.operation()? };
+        let is_same = is_same && !operation.reverts_drift;
         if is_same && after == draft.stack.policy && draft.stack.role == self.stack()?.role {
             return Err(Error::validation("No updates are to be performed."));
         }
         policy::check(during.as_deref().or(draft.stack.policy.as_deref()), &prepared.changes)?;
+        if operation.reverts_drift && during.is_none() && draft.stack.policy.is_some() {
+            return Err(Error::validation(
+                "A stack policy cannot be checked for the changes that revert drift. Set \
+                 StackPolicyDuringUpdateBody, or omit DeploymentMode.",
+            ));
+        }
         draft.stack.policy = after;
-        draft.deploy(&prepared.definition, self.operation()?, &client)?;
+        draft.deploy(&prepared.definition, operation, &client)?;
         self.start(draft).await
     }
 

@@ -4,7 +4,8 @@ mod apigateway;
 mod apigatewayv2;
 mod cloudformation;
 mod services;
-mod tags;
+pub(crate) mod tags;
+mod turnpike;
 
 use futures_util::future::LocalBoxFuture;
 use serde_json::Value;
@@ -17,10 +18,16 @@ use turnpike_control::wire::Error;
 pub(crate) use services::{ask_outside, check_outside, secret_value};
 
 fn all() -> impl Iterator<Item = &'static ResourceType> {
-    [apigateway::TYPES, apigatewayv2::TYPES, cloudformation::TYPES, services::TYPES]
-        .into_iter()
-        .flatten()
-        .chain(services::direct_types())
+    [
+        apigateway::TYPES,
+        apigatewayv2::TYPES,
+        cloudformation::TYPES,
+        services::TYPES,
+        turnpike::TYPES,
+    ]
+    .into_iter()
+    .flatten()
+    .chain(services::direct_types())
 }
 
 /// The handler with this name, or else the first whose name is a pattern for it.

@@ -6,7 +6,7 @@ use crate::template::{members, text};
 use turnpike_model::rest::Strings;
 
 /// The tags in a resource's properties.
-pub(super) fn of(properties: &Value) -> Strings {
+pub(crate) fn of(properties: &Value) -> Strings {
     let listed = properties["Tags"]
         .as_array()
         .into_iter()

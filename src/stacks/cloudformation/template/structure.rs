@@ -6,7 +6,9 @@ use super::{format_error, items, listed, members, text};
 use turnpike_control::wire::Error;
 
 const SECTIONS: &str = "AWSTemplateFormatVersion Conditions Description Mappings Metadata Outputs Parameters Resources Rules Transform";
-const OF_RESOURCE: &str = "Condition CreationPolicy DeletionPolicy DependsOn Description Metadata Properties Type UpdatePolicy UpdateReplacePolicy Version";
+const OF_RESOURCE: &str = "Condition CreationPolicy DeletionPolicy DependsOn Description ExactProperties Metadata Properties Type UpdatePolicy UpdateReplacePolicy Version";
+/// Turnpike's own attribute of a resource: the properties to which any addition is drift.
+pub(crate) const EXACT: &str = "ExactProperties";
 const OF_OUTPUT: &str = "Condition Description Export Value";
 /// Maximum number of entries of each section.
 const MAX_ENTRIES: [(&str, usize); 6] = [
@@ -113,6 +115,10 @@ fn check_resource(name: &str, resource: &Value) -> Result<(), Error> {
     }
     if let Some(member) = foreign_member(resource, OF_RESOURCE) {
         return Err(Error::validation(format!("Invalid template resource property '{member}'")));
+    }
+    let is_names = |list: &Value| list.is_array() && items(list).iter().all(Value::is_string);
+    if resource.get(EXACT).is_some_and(|list| !is_names(list)) {
+        return Err(format_error(format!("{EXACT} must be a list of names of properties.")));
     }
     match items(&resource["DependsOn"]).iter().all(Value::is_string) {
         true => Ok(()),

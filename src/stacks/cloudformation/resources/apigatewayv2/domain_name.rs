@@ -2,7 +2,10 @@
 
 use serde_json::{Value, json};
 
-use crate::resources::apigateway::entity::{Entity, Key, Kind, Merge, Update};
+use crate::client::Request;
+use crate::handler::Step;
+use crate::resources::apigateway::entity::{Entity, Key, Kind, Merge, Update, path_of};
+use turnpike_control::wire::Error;
 
 pub(super) struct DomainName;
 
@@ -22,6 +25,19 @@ impl Entity for DomainName {
         update: Update::Merge(Merge { defaults, ..Merge::PLAIN }),
         ..Kind::USUAL
     };
+
+    /// Only version 1 can take the ARN away from a certificate that is to have only a name.
+    async fn change(step: &Step<'_>, old: &Value) -> Result<(), Error> {
+        Self::KIND.update(step, old).await?;
+        let [old, new] = [old, &step.properties].map(|it| &it["DomainNameConfigurations"][0]);
+        let is_only_named = new["CertificateArn"].is_null() && new["CertificateName"].is_string();
+        if is_only_named && old["CertificateArn"].is_string() {
+            let removal = json!({"op": "remove", "path": "/regionalCertificateArn"});
+            let request = Request::new("PATCH", path_of(step, "/domainnames/{DomainName}"));
+            step.change(request.json(&json!({"patchOperations": [removal]}))).await?;
+        }
+        Ok(())
+    }
 }
 
 fn defaults() -> Value {

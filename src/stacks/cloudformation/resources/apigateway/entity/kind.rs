@@ -94,13 +94,15 @@ impl Kind {
         uncapitalized(renamed.map_or(property, |(_, member)| member))
     }
 
+    fn is_sent(&self, property: &str) -> bool {
+        !self.unsent.contains(&property) && !self.path.contains(&format!("{{{property}}}"))
+    }
+
     /// Properties as the members of calls.
     pub(crate) fn members(&self, properties: &Value) -> Value {
         let (shape, mut all) = (self.shape(), json!({}));
         for (name, value) in members(properties) {
-            let is_sent = !self.unsent.contains(&name.as_str())
-                && !self.path.contains(&format!("{{{name}}}"));
-            all[self.member(name)] = match shape.of(name).filter(|_| is_sent) {
+            all[self.member(name)] = match shape.of(name).filter(|_| self.is_sent(name)) {
                 None => continue,
                 Some(_) if name == "Tags" => json!(tags::of(properties)),
                 Some(Shape::Json) => written(value).into(),
@@ -118,7 +120,8 @@ impl Kind {
         let parsed = |value: &Value| serde_json::from_str::<Value>(text(value)).ok();
         let actual = |name: &str, expected: &Value| {
             let member = self.member(name);
-            let (sent, shown) = (sent.get(&member)?, &shown[&member]);
+            let sent = if expected.is_null() { &Value::Null } else { sent.get(&member)? };
+            let shown = &shown[&member];
             Some(match shape.of(name)? {
                 _ if *sent == found[&member] => expected.clone(),
                 Shape::List(_) if name == "Tags" => {
@@ -133,10 +136,8 @@ impl Kind {
                 shape => respelled(shape, shown, capitalized),
             })
         };
-        members(properties)
-            .filter(|(name, _)| !self.unread.contains(&name.as_str()))
-            .filter_map(|(name, expected)| Some((name, actual(name, expected)?)))
-            .collect()
+        let read = shape.names().filter(|name| !self.unread.contains(name) && self.is_sent(name));
+        read.filter_map(|name| Some((name, actual(name, &properties[name])?))).collect()
     }
 
     /// The path of a resource that has been made.
