@@ -142,7 +142,7 @@ impl DataPlane {
             clock: clock.clone(),
             directory: self.directory.clone(),
             connections: self.connections.clone(),
-            pools: self.balancers.pools().clone(),
+            balancers: self.balancers.clone(),
             web_acls: self.web_acls.clone(),
         }
     }

@@ -13,7 +13,6 @@ use turnpike_cluster::{Cluster, Metrics, Role, RosterEntry};
 
 use super::backend_metrics;
 use turnpike_events::mapping::Mapping;
-use turnpike_http::client::pool::Pools;
 use turnpike_http::usage;
 use turnpike_identity::certificate::{Facts, read_chain};
 use turnpike_model::arn;
@@ -22,6 +21,7 @@ use turnpike_observe::clock::Clock;
 use turnpike_observe::log_event::is_control;
 use turnpike_observe::recorder::{Format, Recorder, Subject};
 use turnpike_observe::{metrics, process};
+use turnpike_traffic::balancers::Balancers;
 use turnpike_traffic::stage::{Directory, WebAcls};
 use turnpike_traffic::websocket::Registry;
 
@@ -39,7 +39,7 @@ pub(super) struct Figures {
     pub(super) clock: Clock,
     pub(super) directory: Directory,
     pub(super) connections: Registry,
-    pub(super) pools: Pools,
+    pub(super) balancers: Balancers,
     pub(super) web_acls: WebAcls,
 }
 
@@ -74,7 +74,7 @@ impl Figures {
         metrics::gauge_of(metrics::CATALOG_MEMORY).set(self.catalog.memory() as f64);
         metrics::gauge_of(metrics::CATALOG_BUDGET).set(self.catalog.budget() as f64);
         self.directory.register_counters(&self.recorder);
-        backend_metrics::record(&self.pools);
+        backend_metrics::record(&self.balancers, &self.directory);
         record(&self.cluster);
         let pieces = self.recorder.pieces(format, process::cpu_seconds());
         // Afterwards, so that the last counts are collected once more.
@@ -102,7 +102,7 @@ impl Figures {
     fn remove_deleted(&self) {
         self.connections.remove_stages(|api, stage| self.directory.find(api, stage).is_some());
         let (lag, health) = (lag(&self.cluster.metrics()), self.cluster.health());
-        let backends = backend_metrics::record(&self.pools);
+        let backends = backend_metrics::record(&self.balancers, &self.directory);
         let exists = |subject: Subject<'_>| match subject {
             Subject::Method { .. } | Subject::Route { .. } | Subject::Stage { .. } => {
                 self.directory.serves(subject)

@@ -12,7 +12,7 @@ use crate::rest::{Sticky, Strings, UsageIdentifier};
 use crate::transparent::is_credential_header;
 pub use mistakes::{TagMistake, mistakes};
 pub use table::{
-    AVAILABILITY_TAG, CORS_TAG, PREFER_SERVING, PREFLIGHTS_OPEN, PREFLIGHTS_TAG, TAGS,
+    APPLY_TAG, AVAILABILITY_TAG, CORS_TAG, PREFER_SERVING, PREFLIGHTS_OPEN, PREFLIGHTS_TAG, TAGS,
 };
 
 /// One of Turnpike's tags.

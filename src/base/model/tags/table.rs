@@ -26,6 +26,8 @@ use crate::transparent::{
     MAX_TIMEOUT_SECONDS, TIMEOUT_TAG, TRANSPARENT_TAG,
 };
 
+/// The tag of a target group that an API file declares.
+pub const APPLY_TAG: &str = "turnpike-apply";
 /// The tag of a usage plan that chooses between exact limits and availability.
 pub const AVAILABILITY_TAG: &str = "availability";
 /// The value of [`AVAILABILITY_TAG`] that prefers availability.
@@ -364,6 +366,14 @@ pub static TAGS: &[Tag] = &[
         holders: &[UsagePlan],
         purpose: "Names the stage for which an import created the plan.",
         section: "openapi.md",
+        ..MARK
+    },
+    Tag {
+        name: APPLY_TAG,
+        holders: &[Pool],
+        purpose: "Names the API whose file declares the pool. While no stage calls the pool, its \
+                  failing targets raise no alert.",
+        section: "api-file.md#backends",
         ..MARK
     },
     Tag {

@@ -19,6 +19,7 @@ use turnpike_catalog::{Catalog, ChangeListener, keys};
 use turnpike_http::client::Origin;
 use turnpike_http::client::pool::Pools;
 use turnpike_model::balancer::{PoolSettings, ResourceName, TargetGroup, TargetStatus};
+use turnpike_model::tags::APPLY_TAG;
 use turnpike_observe::clock::Clock;
 
 pub(crate) use group::Group;
@@ -87,6 +88,14 @@ impl Balancers {
             }
         }
         names
+    }
+
+    /// Whether an API file has declared the target group with this name.
+    pub(crate) fn is_from_file(&self, group: &str) -> bool {
+        let catalog = &self.0.catalog;
+        let Ok(Some(group)) = catalog.get(&keys::target_group(group)) else { return false };
+        let tags = catalog.get(&keys::balancer_tags(&group.value.arn)).ok().flatten();
+        tags.is_some_and(|tags| tags.value.contains_key(APPLY_TAG))
     }
 
     fn groups(&self) -> Vec<Arc<Group>> {

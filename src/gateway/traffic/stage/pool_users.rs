@@ -6,6 +6,12 @@ use super::directory::Directory;
 use crate::balancers::{Balancers, Via};
 
 impl Directory {
+    /// Whether a target group remains only so that an API file's stage can be rolled back. Its targets
+    /// may have been shut down on purpose.
+    pub fn is_spare_pool(&self, balancers: &Balancers, group: &str) -> bool {
+        balancers.is_from_file(group) && self.users_of_pool(balancers, group).is_empty()
+    }
+
     /// The stages whose base or canary calls a load balancer that forwards to a target group, as
     /// `API/STAGE`. An integration whose host depends on the request is not found.
     pub fn users_of_pool(&self, balancers: &Balancers, group: &str) -> Vec<String> {
