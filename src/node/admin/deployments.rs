@@ -2,7 +2,7 @@
 
 use super::guard::Context;
 use super::rollouts;
-use turnpike_apigateway::undeployed::Undeployed;
+use turnpike_apigateway::undeployed::{Undeployed, parts_of_api};
 use turnpike_control::wire::{Answer, Error};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
 
@@ -14,6 +14,9 @@ pub(super) async fn compare(context: &Context) -> Result<Answer, Error> {
     }
     let api = ApiId::new(context.name("api"));
     let to = call.non_empty("deploymentId").map(DeploymentId::new);
+    if call.parameter("parts").is_some() {
+        return parts_of_api(&shared.control, caller, &api, to.as_ref());
+    }
     match call.non_empty("stageName").map(StageName::new) {
         Some(stage) => Undeployed::of_stage(&shared.control, caller, (&api, &stage), to.as_ref()),
         None => shared.undeployed.summary(&shared.control, caller, &api),
