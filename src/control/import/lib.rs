@@ -24,9 +24,9 @@ pub mod source;
 mod client;
 
 pub use client::{Client, all};
-pub use options::Options;
+pub use options::{Options, origin};
 pub use plan::{Imported, Plan, dry};
-pub use publish::Published;
+pub use publish::{Published, local_url_by_path, url_of};
 pub use service::{BackendCredential, MAX_CREDENTIAL, SERVICE_HEADING};
 pub use stage_review::StageReview;
 pub use transparency::root_url;

@@ -121,7 +121,8 @@ fn backend(text: &str) -> Result<String, &'static str> {
     Ok(url.origin().ascii_serialization() + if has_path { url.path() } else { "" })
 }
 
-fn origin(text: &str) -> Result<String, &'static str> {
+/// Reads the origin of a web page, and returns it as browsers send it.
+pub fn origin(text: &str) -> Result<String, &'static str> {
     let text = text.trim().trim_end_matches('/');
     if !Cors::is_page_origin(text) || text.contains(['?', '#', '@']) {
         return Err("expected an origin without a path, such as https://app.example.com, or *");

@@ -96,11 +96,18 @@ pub(crate) async fn publish(
     })
 }
 
-async fn url_of(client: &dyn Client, api: &str, stage: &str, is_transparent: bool) -> String {
+/// The URL at which callers reach a stage.
+pub async fn url_of(client: &dyn Client, api: &str, stage: &str, is_transparent: bool) -> String {
     if is_transparent && let Some(url) = transparency::root_url(client, api, stage).await {
         return url;
     }
     client.address(api).await + &stage_path(stage)
+}
+
+/// The URL for clients that cannot resolve the names below `localhost`, if a stage's `url` has one.
+pub fn local_url_by_path(url: &str, api: &str, stage: &str) -> Option<String> {
+    let (_, port) = url.split_once(".execute-api.localhost:")?;
+    Some(format!("http://localhost:{port}/_aws/execute-api/{api}{}", stage_path(stage)))
 }
 
 /// The first of an API's key sources.
@@ -250,18 +257,14 @@ impl Published {
             );
         }
         if self.is_transparent {
-            lines.extend(self.local_url_by_path().map(|url| format!("by path:    {url}")));
+            lines.extend(
+                local_url_by_path(&self.url, &self.api, &self.stage)
+                    .map(|url| format!("by path:    {url}")),
+            );
             lines.push(format!("URL:        {}", self.url));
         }
         lines.push(format!("call it:    {}", self.command()));
         lines
-    }
-
-    /// The URL for clients that cannot resolve the names below `localhost`, if the stage has such a name.
-    fn local_url_by_path(&self) -> Option<String> {
-        let (_, port) = self.url.split_once(".execute-api.localhost:")?;
-        let (api, stage) = (&self.api, stage_path(&self.stage));
-        Some(format!("http://localhost:{port}/_aws/execute-api/{api}{stage}"))
     }
 
     /// A `curl` command that calls one of the operations.

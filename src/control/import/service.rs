@@ -46,8 +46,10 @@ pub(crate) struct ServiceOptions {
 /// The header that the gateway adds to each request for the backend.
 #[derive(Clone)]
 pub struct BackendCredential {
-    header: String,
-    pub(crate) value: String,
+    /// The header's name.
+    pub header: String,
+    /// The header's value.
+    pub value: String,
 }
 
 impl ServiceOptions {

@@ -102,6 +102,11 @@ impl Document {
         Ok(Self { root, log: Log::default(), is_changed: false, uses_backend: false })
     }
 
+    /// The document with the changes so far.
+    pub fn root(&self) -> &Value {
+        &self.root
+    }
+
     /// `info.title`, unless it is missing or empty.
     pub fn title(&self) -> Option<String> {
         scalar(&self.root["info"]["title"]).filter(|title| !title.is_empty())
@@ -253,7 +258,7 @@ fn drop_large_originals(root: &mut Value, log: &mut Log) {
 }
 
 /// The object at a path of member names. Whatever else is on that path is replaced.
-fn object<'a>(root: &'a mut Value, path: &[&str]) -> &'a mut Value {
+pub fn object<'a>(root: &'a mut Value, path: &[&str]) -> &'a mut Value {
     path.iter().fold(root, |parent, name| {
         let child = &mut parent[*name];
         if !child.is_object() {

@@ -1,17 +1,17 @@
 //! The names of API Gateway's extensions of OpenAPI (docs/internals/aws/openapi.md#extensions).
 
 /// What every extension of API Gateway's starts with.
-pub(crate) const PREFIX: &str = "x-amazon-apigateway-";
+pub const PREFIX: &str = "x-amazon-apigateway-";
 /// What a method calls.
-pub(crate) const INTEGRATION: &str = "x-amazon-apigateway-integration";
+pub const INTEGRATION: &str = "x-amazon-apigateway-integration";
 /// The operation of the verbs that have none of their own.
-pub(crate) const ANY_METHOD: &str = "x-amazon-apigateway-any-method";
+pub const ANY_METHOD: &str = "x-amazon-apigateway-any-method";
 /// An authorization type, said outright.
 pub(crate) const AUTH: &str = "x-amazon-apigateway-auth";
 /// A text about an authorizer; `awsSigv4` is IAM.
 pub(crate) const AUTHTYPE: &str = "x-amazon-apigateway-authtype";
 /// The authorizer behind a security scheme.
-pub(crate) const AUTHORIZER: &str = "x-amazon-apigateway-authorizer";
+pub const AUTHORIZER: &str = "x-amazon-apigateway-authorizer";
 /// Where API keys are looked for.
 pub(crate) const API_KEY_SOURCE: &str = "x-amazon-apigateway-api-key-source";
 /// Media types that are bytes.
@@ -35,13 +35,13 @@ pub(crate) const SECURITY_POLICY: &str = "x-amazon-apigateway-security-policy";
 /// How strictly the endpoint checks where a call came in.
 pub(crate) const ENDPOINT_ACCESS_MODE: &str = "x-amazon-apigateway-endpoint-access-mode";
 /// The CORS configuration of an HTTP API.
-pub(crate) const CORS: &str = "x-amazon-apigateway-cors";
+pub const CORS: &str = "x-amazon-apigateway-cors";
 /// Integrations among the components, which routes of an HTTP API refer to.
 pub(crate) const INTEGRATIONS: &str = "x-amazon-apigateway-integrations";
 /// The version of imports and exports of HTTP APIs.
 pub(crate) const IMPORT_EXPORT_VERSION: &str = "x-amazon-apigateway-importexport-version";
 /// The value of an HTTP API's tag.
-pub(crate) const TAG_VALUE: &str = "x-amazon-apigateway-tag-value";
+pub const TAG_VALUE: &str = "x-amazon-apigateway-tag-value";
 /// The `path`, `parameters`, `requestBody` or `security` that an operation had before
 /// `turnpike import` changed it. Only annotations read it.
 pub(crate) const ORIGINAL: &str = "x-turnpike-original";

@@ -7,7 +7,7 @@
 pub(crate) mod annotations;
 pub(crate) mod dialect;
 pub mod export;
-pub(crate) mod extensions;
+pub mod extensions;
 pub(crate) mod import;
 pub mod page;
 

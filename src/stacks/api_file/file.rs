@@ -1,0 +1,244 @@
+//! Reads a file, and merges an environment into its top-level settings.
+
+use std::fmt;
+
+use serde_json::{Value, json};
+use serde_path_to_error::Segment;
+
+use crate::forms::AnyForm;
+use crate::schema::{NEVER_OFF, WITH_ENTRIES};
+use crate::settings::Settings;
+use crate::values::{flag, suggestion};
+use crate::yaml::{self, FileError, Lines, Path};
+use turnpike_model::json::{members, take};
+
+const ENVIRONMENTS: &str = "environments";
+
+/// A file whose keys and values are valid.
+pub struct ApiFile {
+    root: Value,
+    lines: Lines,
+    name: String,
+}
+
+/// The settings of one environment, or those at the top level.
+pub struct Environment {
+    /// The file's `name`.
+    pub(crate) base_name: String,
+    /// The environment's name.
+    pub(crate) label: Option<String>,
+    pub(crate) settings: Settings,
+    /// The keys of `routes` as they are written.
+    pub(crate) route_keys: Vec<String>,
+    lines: Lines,
+}
+
+impl ApiFile {
+    /// Reads YAML or JSON.
+    pub fn parse(bytes: &[u8]) -> Result<Self, FileError> {
+        let (mut root, lines) = yaml::read(bytes)?;
+        if root.is_null() {
+            return Err(FileError("the file is empty; it needs a name and a backend".to_owned()));
+        }
+        if let Some(kind) = other_kind(&root) {
+            return Err(FileError(format!("expected a name and a backend, but this is {kind}")));
+        }
+        fill_blanks(&mut root, &mut Vec::new(), &lines)?;
+        // Each environment is checked as it is written, so that an error has the right line.
+        let mut written = without_switched_off(root.clone());
+        let environments = written.get_mut(ENVIRONMENTS).and_then(Value::as_object_mut);
+        for (_, environment) in environments.into_iter().flatten() {
+            *environment = without_switched_off(environment.take());
+        }
+        let settings = deserialize(written).map_err(|(path, why)| lines.error(&path, why))?;
+        for (label, environment) in members(&root[ENVIRONMENTS]) {
+            check_environment(environment, &root, &lines, label)?;
+        }
+        let name =
+            settings.name.ok_or_else(|| FileError("add a name, such as `name: shop`".into()))?;
+        Ok(Self { root, lines, name: name.0 })
+    }
+
+    /// The names of the file's environments.
+    pub fn environments(&self) -> impl Iterator<Item = &str> {
+        members(&self.root[ENVIRONMENTS]).map(|(name, _)| name.as_str())
+    }
+
+    /// Whether the top-level settings describe an API without an environment.
+    pub fn has_backend(&self) -> bool {
+        self.root.get("backend").is_some()
+    }
+
+    /// The settings of an environment, or else those at the top level.
+    pub fn select(&self, label: Option<&str>) -> Result<Environment, FileError> {
+        let mut merged = without_switched_off(self.root.clone());
+        let mut environments = take(&mut merged, ENVIRONMENTS);
+        if let Some(label) = label {
+            let own = take(&mut environments, label);
+            if own.is_null() {
+                let advice = suggestion(label, self.environments());
+                return Err(FileError(format!("there is no environment {label}; {advice}")));
+            }
+            for (key, value) in members(&own) {
+                let depth = match key.as_str() {
+                    "plans" | "routes" | "headers" => 2,
+                    "limits" => 1,
+                    _ => 0,
+                };
+                merge(&mut merged[key], value, depth);
+            }
+        }
+        let merged = without_switched_off(merged);
+        let route_keys = members(&merged["routes"]).map(|(key, _)| key.clone()).collect();
+        let settings = deserialize(merged).map_err(|(path, why)| self.lines.error(&path, why))?;
+        let (base_name, label) = (self.name.clone(), label.map(str::to_owned));
+        Ok(Environment { base_name, label, settings, route_keys, lines: self.lines.clone() })
+    }
+}
+
+impl Environment {
+    /// The name of the API and of its stack.
+    pub fn name(&self) -> String {
+        let suffix = self.label.as_ref().map(|label| format!("-{label}"));
+        self.base_name.clone() + &suffix.unwrap_or_default()
+    }
+
+    /// An error about a setting, with the line on which the environment or the top level has it.
+    pub fn error(&self, keys: &[&str], problem: impl fmt::Display) -> FileError {
+        let path: Path = keys.iter().map(|key| (*key).to_owned()).collect();
+        let Some(label) = &self.label else { return self.lines.error(&path, problem) };
+        let own = [&[ENVIRONMENTS.to_owned(), label.clone()], &path[..]].concat();
+        let is_inherited = !self.lines.has(&own) && self.lines.has(&path);
+        self.lines.error(if is_inherited { &path } else { &own }, problem)
+    }
+}
+
+/// What a file is, if it is one of those that people may mistake for an API file.
+fn other_kind(root: &Value) -> Option<&'static str> {
+    if root.get("paths").is_some() && root.get("info").is_some() {
+        Some("an OpenAPI document; name it in the key openapi, or use `turnpike import`")
+    } else {
+        root.get("Resources").map(|_| "a template; use `aws cloudformation deploy`")
+    }
+}
+
+/// Gives an entry without a value its defaults. Any other key without a value is an error, because
+/// an `allow` whose items are all commented out must not let everyone in.
+fn fill_blanks(value: &mut Value, path: &mut Path, lines: &Lines) -> Result<(), FileError> {
+    let children: Vec<(String, &mut Value)> = match value {
+        Value::Object(all) => all.iter_mut().map(|(key, it)| (key.clone(), it)).collect(),
+        Value::Array(all) => {
+            all.iter_mut().enumerate().map(|(at, it)| (at.to_string(), it)).collect()
+        }
+        Value::Null => {
+            let keys: Vec<_> = path.iter().map(String::as_str).collect();
+            match keys[..] {
+                [.., "headers", "request" | "response", _] => {}
+                [.., "plans" | "routes" | "offers" | ENVIRONMENTS, _] => *value = json!({}),
+                [.., key] if key.contains(':') => {
+                    return Err(lines.error(path, "add a space after the colon"));
+                }
+                _ => {
+                    return Err(
+                        lines.error(path, "the value is missing; add one, or remove the key")
+                    );
+                }
+            }
+            return Ok(());
+        }
+        _ => return Ok(()),
+    };
+    for (key, child) in children {
+        path.push(key);
+        fill_blanks(child, path, lines)?;
+        path.pop();
+    }
+    Ok(())
+}
+
+fn is_off(value: &Value) -> bool {
+    value.as_str().is_some_and(|text| flag(text) == Ok(false))
+}
+
+/// Removes the settings and entries that are `off`. An unknown key stays, so that it is reported.
+fn without_switched_off(mut settings: Value) -> Value {
+    let is_known =
+        |probe: Value| deserialize(probe).err().is_none_or(|it| !it.1.starts_with("unknown key"));
+    let Some(all) = settings.as_object_mut() else { return settings };
+    all.retain(|key, it| {
+        !is_off(it) || NEVER_OFF.contains(&key.as_str()) || !is_known(json!({key: it}))
+    });
+    for name in WITH_ENTRIES {
+        if let Some(Value::Object(entries)) = all.get_mut(name) {
+            entries.retain(|key, it| !is_off(it) || !is_known(json!({name: {key: it}})));
+        }
+    }
+    settings
+}
+
+fn check_environment(
+    own: &Value,
+    root: &Value,
+    lines: &Lines,
+    label: &str,
+) -> Result<(), FileError> {
+    let error = |keys: &[&str], problem: String| {
+        let path: Path =
+            [ENVIRONMENTS, label].iter().chain(keys).map(|it| (*it).to_owned()).collect();
+        Err(lines.error(&path, problem))
+    };
+    if let Some(key) = ["name", ENVIRONMENTS].into_iter().find(|key| own.get(key).is_some()) {
+        return error(&[key], "this key belongs at the top level".to_owned());
+    }
+    for name in ["plans", "routes"] {
+        let mut removed = members(&own[name]).filter(|(_, it)| is_off(it)).map(|(key, _)| key);
+        if let Some(key) = removed.find(|key| root[name].get(key).is_none()) {
+            let advice = suggestion(key, members(&root[name]).map(|(known, _)| known.as_str()));
+            return error(&[name, key], format!("there is no such entry to turn off; {advice}"));
+        }
+    }
+    Ok(())
+}
+
+/// Merges the first `depth` levels of mappings, and replaces what is below them.
+fn merge(base: &mut Value, own: &Value, depth: usize) {
+    if depth == 0 || !base.is_object() || !own.is_object() {
+        return base.clone_from(own);
+    }
+    for (key, value) in members(own) {
+        // A route's headers are merged like those of the API.
+        let below = if key == "headers" && value.is_object() { 2 } else { depth - 1 };
+        merge(&mut base[key], value, below);
+    }
+}
+
+fn deserialize(settings: Value) -> Result<Settings, (Path, String)> {
+    let read = serde_path_to_error::deserialize::<_, AnyForm<Settings>>(settings);
+    read.map(|it| it.0).map_err(|error| {
+        let keys = error.path().iter().filter_map(|segment| match segment {
+            Segment::Seq { index } => Some(index.to_string()),
+            Segment::Map { key } => Some(key.clone()),
+            Segment::Enum { .. } | Segment::Unknown => None,
+        });
+        (keys.collect(), reword(&error.inner().to_string()))
+    })
+}
+
+/// Puts one of serde's messages into the file's terms.
+fn reword(message: &str) -> String {
+    let mut quoted = message.split('`').skip(1).step_by(2);
+    let first = quoted.next().unwrap_or_default();
+    if message.starts_with("unknown field") {
+        format!("unknown key {first:.100}; {}", suggestion(first, quoted))
+    } else if message.starts_with("unknown variant") {
+        format!("unknown value {first:.100}; {}", suggestion(first, quoted))
+    } else if message.starts_with("missing field") {
+        format!("the key {first} is missing")
+    } else if message.ends_with("expected a map") {
+        "expected a mapping of names to their values".to_owned()
+    } else if let Some((_, expected)) = message.rsplit_once(", expected ") {
+        format!("expected {expected}")
+    } else {
+        message.to_owned()
+    }
+}

@@ -1,0 +1,47 @@
+//! The file that describes an API, and its translation into a stack (docs/api-file.md).
+//!
+//! [`ApiFile::parse`] reads the file, and [`ApiFile::select`] gives the settings of one environment.
+//! [`WantedApi::new`] adds the files that they name. [`Proposal::new`] compares the result with what
+//! the caller has [`Observed`] in the cluster, and writes the stack's next template. Nothing in this
+//! crate does I/O.
+
+mod proposal;
+
+mod resource_differences;
+mod route_differences;
+mod template;
+
+mod observed;
+mod wanted;
+
+mod document;
+mod record;
+mod tags;
+
+mod guards;
+mod routes;
+
+mod file;
+mod pools;
+mod schema;
+
+mod settings;
+
+mod difference;
+mod forms;
+mod pattern;
+mod values;
+mod yaml;
+
+#[cfg(test)]
+mod tests;
+
+pub use difference::{SettingDifference, Timing};
+pub use file::{ApiFile, Environment};
+pub use observed::{Observed, PlanUse};
+pub use proposal::Proposal;
+pub use schema::schema;
+pub use settings::{Offer, Portal, Source};
+pub use template::{CREDENTIAL_PARAMETER, KEY_PARAMETER};
+pub use wanted::{CertificateChain, WantedApi};
+pub use yaml::{FileError, MAX_FILE};

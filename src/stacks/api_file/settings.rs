@@ -1,0 +1,418 @@
+//! The settings of a file. The comments of fields are the descriptions in the JSON Schema.
+
+use std::collections::BTreeMap;
+
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use serde::Deserialize;
+use serde_json::{Map, Value, json};
+
+use crate::forms::{AnyForm, Section, Several};
+use crate::values::{
+    AddressRate, BackendUrl, Count, Flag, HeaderName, HeaderValue, HostName, Issuer, Line,
+    MappedHeader, Mebibytes, Method, Name, Network, Origin, PlanName, Quota, Rate, RouteKey, Scope,
+    Seconds, StageName, flag,
+};
+
+/// Declares mappings of the file, which reject unknown keys, and words that a setting can be.
+macro_rules! sections {
+    ($($item:item)*) => {$(
+        #[derive(Clone, Deserialize, JsonSchema)]
+        #[serde(deny_unknown_fields, rename_all = "kebab-case")]
+        $item
+    )*};
+}
+
+sections! {
+    /// An API behind Turnpike.
+    pub(crate) struct Settings {
+        /// The name of the API. An environment's API is named NAME-ENVIRONMENT.
+        pub(crate) name: Option<Name>,
+        /// The URL of the service. A list becomes a pool with health checks.
+        pub(crate) backend: Option<AnyForm<Backend>>,
+        /// The Host that backends get: the public one, or their own.
+        pub(crate) backend_host: Option<BackendHost>,
+        /// A secret that the gateway sends to backends in a header.
+        pub(crate) backend_credential: Option<AnyForm<Credential>>,
+        /// The stage that serves the API. The default is live.
+        pub(crate) stage: Option<StageName>,
+        /// The path of an OpenAPI 3 document, for routes, validation and reference pages.
+        pub(crate) openapi: Option<Line>,
+        /// Whether requests are validated against the document. The default is true.
+        pub(crate) validate: Option<Flag>,
+        /// What callers need. The default is key if there are plans, and otherwise none.
+        pub(crate) auth: Option<AnyForm<Auth>>,
+        /// How callers may send their keys. The default is all ways.
+        pub(crate) key_sources: Option<Several<KeySource>>,
+        /// The usage plans, by name.
+        #[serde(default)]
+        pub(crate) plans: BTreeMap<PlanName, AnyForm<Plan>>,
+        /// The web pages that may call the API.
+        pub(crate) cors: Option<AnyForm<CrossOrigin>>,
+        /// The only addresses that may call the API.
+        pub(crate) allow: Option<Several<Network>>,
+        /// Addresses that may not call the API.
+        pub(crate) deny: Option<Several<Network>>,
+        /// Whether requests that look like attacks are blocked, or only counted.
+        pub(crate) attacks: Option<AnyForm<Attacks>>,
+        /// Limits that apply to all callers.
+        #[serde(default)]
+        pub(crate) limits: AnyForm<Limits>,
+        /// Headers to set, or to remove with null.
+        #[serde(default)]
+        pub(crate) headers: AnyForm<Headers>,
+        /// For how long responses to GET are cached.
+        pub(crate) cache: Option<AnyForm<Cache>>,
+        /// Whether each request is logged.
+        pub(crate) logs: Option<AnyForm<Logs>>,
+        /// Settings of single routes, by a method and a path such as GET /pets/{id}.
+        #[serde(default)]
+        pub(crate) routes: BTreeMap<RouteKey, AnyForm<RouteSettings>>,
+        /// The domain name of the API.
+        pub(crate) domain: Option<AnyForm<Domain>>,
+        /// The steps in which each change reaches callers.
+        pub(crate) rollout: Option<AnyForm<Rollout>>,
+        /// The developer portal that shows the API.
+        pub(crate) portal: Option<AnyForm<Portal>>,
+        /// The settings that differ in each environment, by its name.
+        #[serde(default)]
+        #[expect(dead_code, reason = "environments are checked here, but merged as YAML")]
+        pub(crate) environments: BTreeMap<Name, AnyForm<Settings>>,
+    }
+
+    /// A service.
+    pub(crate) struct Backend {
+        /// The URL, or a list of URLs with the same scheme and path.
+        pub(crate) url: Several<BackendUrl>,
+        /// The path for health checks. By default, a check only opens a connection.
+        pub(crate) health: Option<Line>,
+        /// The protocol of the pool's targets.
+        pub(crate) protocol: Option<Protocol>,
+        /// What keeps a caller on one target.
+        pub(crate) sticky: Option<Sticky>,
+    }
+
+    /// A secret header.
+    pub(crate) struct Credential {
+        /// The variable of the environment that has the value.
+        pub(crate) env: Option<Line>,
+        /// The file that has the value.
+        pub(crate) file: Option<Line>,
+        /// The header. The default is Authorization, in which a bare token becomes a Bearer token.
+        pub(crate) header: Option<HeaderName>,
+    }
+
+    /// Where a secret is. Exactly one member is set.
+    pub struct Source {
+        /// The variable of the environment that has the value.
+        pub env: Option<String>,
+        /// The file that has the value, relative to this file.
+        pub file: Option<String>,
+    }
+
+    /// The checks that a caller must pass.
+    pub(crate) struct Auth {
+        /// Whether callers need an API key.
+        pub(crate) key: Option<Flag>,
+        /// The tokens that callers need. A route without an issuer uses that of the API.
+        pub(crate) jwt: Option<AnyForm<Jwt>>,
+    }
+
+    /// The JSON Web Tokens that are accepted.
+    pub(crate) struct Jwt {
+        /// The URL of the OpenID Connect provider.
+        pub(crate) issuer: Option<Issuer>,
+        /// The audiences, of which a token must have one.
+        pub(crate) audience: Option<Several<Line>>,
+        /// The scopes, of which a token must have one.
+        pub(crate) scopes: Option<Several<Scope>>,
+    }
+
+    /// The limits of each key in a usage plan.
+    #[derive(Default)]
+    pub(crate) struct Plan {
+        /// The requests per day, week or month.
+        pub(crate) quota: Option<Quota>,
+        /// The requests per second, minute or hour.
+        pub(crate) rate: Option<Rate>,
+        /// The requests that can come at once. The default is the number in the rate.
+        pub(crate) burst: Option<Count>,
+        /// Whether requests are served if the cluster cannot keep the limits exact.
+        pub(crate) availability: Option<Availability>,
+        /// Whether responses report the caller's limits.
+        pub(crate) rate_limit_headers: Option<Flag>,
+    }
+
+    /// Cross-origin resource sharing.
+    pub(crate) struct CrossOrigin {
+        /// The origins of the pages.
+        pub(crate) origins: Several<Origin>,
+        /// The allowed methods. The default is all.
+        pub(crate) methods: Option<Several<Method>>,
+        /// The allowed request headers.
+        pub(crate) headers: Option<Several<HeaderName>>,
+        /// The response headers that pages may read.
+        pub(crate) expose: Option<Several<HeaderName>>,
+        /// Whether requests may have cookies.
+        pub(crate) credentials: Option<Flag>,
+        /// For how long a browser may reuse a preflight's result. The default is 10m.
+        pub(crate) max_age: Option<Seconds>,
+    }
+
+    /// The managed rules against common attacks.
+    pub(crate) struct Attacks {
+        /// What happens to a request that matches a rule.
+        pub(crate) action: AttackAction,
+        /// The rules that only count, such as SQLi_BODY.
+        pub(crate) except: Option<Several<Line>>,
+    }
+
+    /// Limits that apply to all callers.
+    #[derive(Default)]
+    pub(crate) struct Limits {
+        /// The requests of one address.
+        pub(crate) per_address: Option<AddressRate>,
+        /// The requests of all callers together, for each route.
+        pub(crate) rate: Option<Rate>,
+        /// The requests that can come at once. The default is the number in the rate.
+        pub(crate) burst: Option<Count>,
+        /// The size of a request's body. The default is 10GiB.
+        pub(crate) body: Option<Mebibytes>,
+        /// The longest silence of a backend or a caller. The default is 1h.
+        pub(crate) timeout: Option<Seconds>,
+    }
+
+    /// Changes of headers.
+    #[derive(Default)]
+    pub(crate) struct Headers {
+        /// The headers that the backend gets.
+        #[serde(default)]
+        pub(crate) request: BTreeMap<MappedHeader, Option<HeaderValue>>,
+        /// The headers of the backend's responses.
+        #[serde(default)]
+        pub(crate) response: BTreeMap<MappedHeader, Option<HeaderValue>>,
+    }
+
+    /// The cache of responses.
+    pub(crate) struct Cache {
+        /// For how long a response is kept, up to 1h.
+        pub(crate) ttl: Seconds,
+        /// Further request headers on which responses depend.
+        pub(crate) headers: Option<Several<HeaderName>>,
+    }
+
+    /// The access log.
+    pub(crate) struct Logs {
+        /// One line with $context variables, including $context.requestId. The default is JSON.
+        pub(crate) format: Option<Line>,
+    }
+
+    /// The settings of a route, and of the more specific routes that it covers.
+    pub(crate) struct RouteSettings {
+        /// What callers of the route need.
+        pub(crate) auth: Option<AnyForm<Auth>>,
+        /// The route's own service.
+        pub(crate) backend: Option<AnyForm<Backend>>,
+        /// Further headers to set or to remove.
+        #[serde(default)]
+        pub(crate) headers: AnyForm<Headers>,
+        /// The requests of all callers together.
+        pub(crate) rate: Option<Rate>,
+        /// The requests that can come at once. The default is the number in the rate.
+        pub(crate) burst: Option<Count>,
+    }
+
+    /// A domain name.
+    pub(crate) struct Domain {
+        /// The host name.
+        pub(crate) name: HostName,
+        /// Whether the cluster has a certificate for the name. The default is true.
+        pub(crate) tls: Option<Flag>,
+        /// The PEM file with the certificate and its chain. Without it, ACME provides one.
+        pub(crate) certificate: Option<AnyForm<Source>>,
+        /// The PEM file with the certificate's private key.
+        pub(crate) key: Option<AnyForm<Source>>,
+    }
+
+    /// The plan of a rollout.
+    pub(crate) struct Rollout {
+        /// The shares of the requests in percent. The default is [1, 5, 25, 50].
+        pub(crate) steps: Option<Several<Line>>,
+        /// The minimum duration of each step. The default is 2m.
+        pub(crate) hold: Option<Seconds>,
+        /// The time between two comparisons. The default is 10s.
+        pub(crate) interval: Option<Seconds>,
+        /// The successful requests that a step needs.
+        pub(crate) min_requests: Option<Count>,
+        /// The tolerated increase of 5xx responses, such as +0.5%.
+        pub(crate) max_error_rate: Option<Line>,
+        /// The tolerated increase of 4xx responses, or off.
+        pub(crate) max_client_error_rate: Option<Line>,
+        /// The tolerated increase of the median latency, such as +50%, or off.
+        pub(crate) max_slowdown: Option<Line>,
+        /// The tolerated increase of the 99th percentile of latency.
+        pub(crate) max_p99: Option<Line>,
+        /// The tolerated change in the kinds of responses, or off.
+        pub(crate) max_outcome_shift: Option<Line>,
+        /// For how long copies of requests test the change before callers reach it.
+        pub(crate) mirror: Option<Seconds>,
+        /// What happens to a change that is worse: rollback or pause.
+        pub(crate) on_failure: Option<Line>,
+        /// What keeps a caller on one side: source-ip, api-key, principal or header:NAME.
+        pub(crate) sticky: Option<Line>,
+    }
+
+    /// A developer portal.
+    pub struct Portal {
+        /// The portal's name. Several APIs can share a portal.
+        pub(crate) name: Line,
+        /// The plans to which customers can subscribe, by name.
+        #[serde(default)]
+        pub(crate) offers: BTreeMap<PlanName, AnyForm<Offer>>,
+    }
+
+    /// The terms on which a portal offers a plan.
+    pub struct Offer {
+        /// The price that the site shows, such as $49 per month.
+        pub(crate) price: Option<Line>,
+        /// Whether a subscription waits for your approval.
+        pub(crate) approval: Option<Flag>,
+        /// The URL of your payment page. It implies approval.
+        pub(crate) checkout: Option<Line>,
+    }
+
+    #[derive(Copy)]
+    pub(crate) enum BackendHost { Public, Own }
+
+    #[derive(Copy)]
+    pub(crate) enum KeySource { XApiKey, Bearer, Basic }
+
+    #[derive(Copy, Default, PartialEq, serde::Serialize)]
+    pub(crate) enum Protocol { #[default] Http1, Http2, Grpc }
+
+    #[derive(Copy, PartialEq, serde::Serialize)]
+    pub(crate) enum Sticky { Cookie, SourceIp }
+
+    #[derive(Copy, PartialEq)]
+    pub(crate) enum Availability { Exact, PreferServing }
+
+    #[derive(Copy, PartialEq)]
+    pub(crate) enum AttackAction { Block, Count }
+}
+
+/// Implements [`Section`] for mappings without a short form, or with one that is the value of a key.
+macro_rules! forms {
+    ($($name:ident = $expected:literal $(, $key:literal: $short:ty)?;)*) => {$(
+        impl Section for $name {
+            const EXPECTED: &str = $expected;
+            $(
+                fn expand(short: Value) -> Option<Value> {
+                    Some(json!({$key: short}))
+                }
+
+                fn short_schema(generator: &mut SchemaGenerator) -> Option<Schema> {
+                    Some(generator.subschema_for::<$short>())
+                }
+            )?
+        }
+    )*};
+}
+
+forms! {
+    Settings = "settings such as `name: shop`, with a space after each colon";
+    Backend = "a URL or a list of URLs", "url": Several<BackendUrl>;
+    Credential = "{env: VARIABLE} or {file: PATH}, because a secret does not belong in this file";
+    Source = "a path, or {env: VARIABLE}", "file": String;
+    Plan = "settings such as {quota: 1000/day, rate: 10/second}";
+    CrossOrigin = "a list of origins", "origins": Several<Origin>;
+    Attacks = "block or count", "action": AttackAction;
+    Limits = "settings such as {per-address: 300/minute}";
+    Headers = "settings such as {request: {x-tenant: acme}}";
+    Cache = "a duration", "ttl": Seconds;
+    RouteSettings = "settings such as {auth: none}";
+    Domain = "a host name", "name": HostName;
+    Portal = "a name", "name": Line;
+    Offer = "settings such as {price: $49 per month}";
+}
+
+/// Implements [`Section`] for mappings that `on` or `true` gives their defaults.
+macro_rules! switches {
+    ($($name:ident = $expected:literal;)*) => {$(
+        impl Section for $name {
+            const EXPECTED: &str = $expected;
+
+            fn expand(short: Value) -> Option<Value> {
+                (flag(short.as_str()?) == Ok(true)).then(|| json!({}))
+            }
+
+            fn short_schema(_: &mut SchemaGenerator) -> Option<Schema> {
+                Some(json_schema!({"enum": ["on", true]}))
+            }
+        }
+    )*};
+}
+
+switches! {
+    Jwt = "settings such as {issuer: https://login.example.com, audience: shop}";
+    Logs = "on, off, or {format: TEXT}";
+    Rollout = "on, off, or settings such as {steps: [10, 50], hold: 5m}";
+}
+
+impl Section for Auth {
+    const EXPECTED: &str =
+        "key, none, {jwt: {issuer: URL, audience: NAME}}, or both as {key: true, jwt: {…}}";
+
+    fn expand(short: Value) -> Option<Value> {
+        let long = match short {
+            Value::String(word) => match word.as_str() {
+                "none" => json!({"key": "false"}),
+                "key" => json!({"key": "true"}),
+                "jwt" => json!({"jwt": {}}),
+                "both" => json!({"key": "true", "jwt": {}}),
+                _ => return None,
+            },
+            Value::Array(items) if !items.is_empty() => {
+                let mut all = Map::new();
+                for item in items {
+                    let long = if item.is_object() { item } else { Self::expand(item)? };
+                    for (name, value) in long.as_object()? {
+                        all.insert(name.clone(), value.clone()).is_none().then_some(())?;
+                    }
+                }
+                all.into()
+            }
+            _ => return None,
+        };
+        Some(long)
+    }
+
+    fn short_schema(generator: &mut SchemaGenerator) -> Option<Schema> {
+        let word = json!({"enum": ["key", "none", "jwt", "both"]});
+        let item = json!({"anyOf": [word, generator.subschema_for::<Self>()]});
+        Some(json_schema!({"anyOf": [word, {"type": "array", "items": item, "minItems": 1}]}))
+    }
+}
+
+impl Portal {
+    /// The portal's name.
+    pub fn name(&self) -> &str {
+        &self.name.0
+    }
+
+    /// The offers, by the names of their plans.
+    pub fn offers(&self) -> impl Iterator<Item = (&str, &Offer)> {
+        self.offers.iter().map(|(plan, offer)| (plan.0.as_str(), &offer.0))
+    }
+}
+
+impl Offer {
+    /// The offer as the admin API takes it.
+    pub fn to_json(&self) -> Value {
+        let text = |line: &Option<Line>| line.as_ref().map_or(String::new(), |it| it.0.clone());
+        let requires_approval = self.approval == Some(Flag(true)) || self.checkout.is_some();
+        json!({
+            "price": text(&self.price),
+            "requiresApproval": requires_approval,
+            "checkoutUrl": text(&self.checkout),
+        })
+    }
+}
