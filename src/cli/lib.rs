@@ -1,6 +1,7 @@
 //! The commands: a node to serve, and a client of the nodes that do.
 
 mod apis;
+mod apply;
 mod audit;
 mod backends;
 mod canary;
@@ -83,6 +84,9 @@ enum Sub {
     Upgrade(upgrade::Arguments),
     Env(env::Arguments),
     Cluster(cluster::Arguments),
+    Apply(apply::Apply),
+    Diff(apply::Diff),
+    Delete(apply::Delete),
     Import(import::Arguments),
     Apis(apis::Arguments),
     Keys(keys::Arguments),
@@ -176,6 +180,9 @@ fn carry_out(
         Sub::Upgrade(arguments) => return arguments.run(),
         Sub::Env(arguments) => env::run(&arguments),
         Sub::Cluster(arguments) => block_on(cluster::run(arguments)),
+        Sub::Apply(arguments) => block_on(Box::pin(arguments.run())),
+        Sub::Diff(arguments) => return block_on(Box::pin(arguments.run())),
+        Sub::Delete(arguments) => block_on(Box::pin(arguments.run())),
         Sub::Import(arguments) => block_on(import::run(arguments)),
         Sub::Apis(arguments) => block_on(arguments.run()),
         Sub::Keys(arguments) => block_on(arguments.run()),

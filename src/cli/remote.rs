@@ -80,6 +80,11 @@ impl Refused {
         Self { status, message, kind: error.code }
     }
 
+    /// Whether a service that uses the query protocol has rejected the input.
+    pub(super) fn is_validation(&self) -> bool {
+        self.kind == "ValidationError"
+    }
+
     /// Whether the [operation](Remote::operation) names something that does not exist.
     pub(super) fn is_not_found(&self) -> bool {
         self.kind == "ResourceNotFoundException" || self.kind.ends_with("NotFound")

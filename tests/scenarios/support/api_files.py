@@ -1,0 +1,91 @@
+"""API files, and the commands that take them."""
+
+import collections
+import itertools
+import json
+import threading
+
+import yaml
+
+from conftest import fetch
+from workload import Threads
+
+numbers = itertools.count()
+# A rollout that ends within seconds if it has traffic, and never without.
+QUICK = {"steps": [50], "hold": "1s", "interval": "1s", "min-requests": 10, "max-slowdown": "off"}
+QUICK["max-outcome-shift"] = "off"
+ELSEWHERE = "192.0.2.0/24"
+
+
+class ApiFile:
+    """A file in its own directory, and the API that it describes on `node`."""
+
+    def __init__(self, node, directory, **settings):
+        self.node, self.name = node, f"file-{next(numbers)}"
+        self.path = directory / self.name / "api.yaml"
+        self.path.parent.mkdir()
+        self.variables, self.settings, self.applied = {}, {}, None
+        self.write(**settings)
+
+    def write(self, **changes):
+        """Changes top-level settings. None removes one."""
+        merged = self.settings | {name.replace("_", "-"): it for name, it in changes.items()}
+        self.settings = {name: value for name, value in merged.items() if value is not None}
+        self.path.write_text(yaml.safe_dump({"name": self.name} | self.settings))
+        return self
+
+    def run(self, command, *words, status=0, **variables):
+        done = self.node.command(command, self.path, *words, **self.variables | variables)
+        assert done.returncode == status, done.stdout + done.stderr
+        return done
+
+    def apply(self, *words):
+        self.applied = json.loads(self.run("apply", "--yes", "--output", "json", *words).stdout)
+        return self
+
+    def differences(self, *words):
+        """Each difference by its setting. Checks the exit status too."""
+        done = self.node.command("diff", self.path, "--output", "json", *words, **self.variables)
+        assert done.returncode in (0, 3), done.stderr
+        found = json.loads(done.stdout)["differences"]
+        assert done.returncode == (3 if found else 0)
+        return {it["setting"]: it for it in found}
+
+    @property
+    def api(self):
+        return self.applied["api"]
+
+    @property
+    def stage_arn(self):
+        return f"arn:aws:apigateway:us-east-1::/apis/{self.api}/stages/{self.applied['stage']}"
+
+    def call(self, path="/", node=None, **options):
+        return fetch((node or self.node).url(self.api, self.applied["stage"], path), **options)
+
+    def key(self, plan):
+        """The header of a new key in one of the file's plans."""
+        done = self.node.command("keys", "create", "ann", "--plan", self.applied["plans"][plan])
+        assert done.returncode == 0, done.stderr
+        return {"x-api-key": done.stdout.strip()}
+
+
+class Calling(Threads):
+    """Repeats calls on a thread each, and counts the statuses of each."""
+
+    def __init__(self, *calls):
+        self.over, self.seen = threading.Event(), [collections.Counter() for _ in calls]
+        self.threads = [
+            threading.Thread(target=self.repeat, args=it)
+            for it in zip(calls, self.seen, strict=True)
+        ]
+
+    def repeat(self, call, seen):
+        while not self.over.wait(0.002):
+            try:
+                seen[call().status] += 1
+            except OSError as error:
+                seen[repr(error)] += 1
+
+    @property
+    def statuses(self):
+        return [set(seen) for seen in self.seen]
