@@ -44,7 +44,7 @@ learners:
     requests: {cpu: "1", memory: 1Gi}
     limits: {cpu: "2", memory: 1Gi}
 
-# The backup job, the upgrade hooks and `helm test`.
+# The backup job, the hooks and `helm test`.
 jobs:
   serviceAccountName: "" # empty uses the namespace's default
   resources:
@@ -74,6 +74,15 @@ encryptionSecret: ""
 # Name of an existing Secret with TLS certificates: either of type kubernetes.io/tls, or with a
 # NAME.pem and a NAME.key for each certificate. If set, nodes also serve TLS.
 tlsSecret: ""
+
+# API files (docs/api-file.md) by name, each as settings or as text. A Job applies them after each
+# installation, upgrade and rollback. Removing one does not delete its API.
+apis: {}
+apply:
+  environment: "" # for the files that have environments
+  files: {} # the text of the files that they name, such as openapi.json
+  wait: false # whether the release waits for rollouts, and fails if one is rolled back
+  removePlansWithKeys: false # whether a file may drop a plan whose keys then stop working
 
 backup:
   schedule: "" # in cron format; empty disables backups

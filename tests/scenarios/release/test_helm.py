@@ -65,6 +65,8 @@ VALUES = {
         "voters": {"volume": {"size": "100Gi", "storageClass": "fast"}},
         "learners": {"enabled": True, "max": 30, "volume": {"storageClass": "fast"}},
         "commonLabels": {"team": "apis"},
+        "apis": {"shop": {"backend": "http://shop"}, "text": "name: text\nenvironments: {a: {}}"},
+        "apply": {"environment": "a", "wait": True, "removePlansWithKeys": True},
         "backup": {"schedule": "0 3 * * *", "claim": "backups"},
         "serviceAccount": {"annotations": {"eks.amazonaws.com/role-arn": "arn:aws:iam::1:role/a"}},
         "podAnnotations": {"example.com/team": "apis"},
@@ -123,6 +125,7 @@ REFUSED = {
     "a timeout without effect": ({"learners": {"timeoutSeconds": 9}}, "kind=Deployment"),
     "a feature that the image lacks": ({"image": {"tag": "0.2.0"}, "nextSecret": "a"}, "0.3.0"),
     "a variable that has a setting": ({"env": [{"name": "TURNPIKE_ADMIN_AUTH"}]}, "/env/0/name"),
+    "APIs for an image without files": ({"image": {"tag": "0.4.0"}, "apis": {"a": {}}}, "0.5.0"),
     "no private network": ({"privateNetworks": []}, "/privateNetworks"),
     "the PROXY protocol without proxies": ({"proxyProtocol": True}, "/trustedProxies"),
     "a traffic policy without external traffic": (

@@ -15,6 +15,7 @@ from charts import CHART, RELEASED_CHARTS, needs_helm
 from conftest import BINARY, eventually, fetch, serve
 from kubernetes_cluster import SMALL, CommandFailed, Release, Traffic
 from kubernetes_machine import IPV4, IPV6, IS_FETCHED, machine
+from manual import block
 from releases import PREVIOUS, PREVIOUS_VERSION, SECOND, needs_previous, needs_second
 from resumable import Crowd, needs_clients
 from shrinking import Callers, Seller, admitted, states
@@ -260,7 +261,10 @@ class TestTrials:
         # What OpenShift assigns to a pod that names no user.
         user = {"runAsUser": 1000660000, "runAsGroup": 0, "fsGroup": 1000660000}
         with new_release(kubernetes, "trial", TRIAL | {"podSecurityContext": user}) as release:
-            release.upgrade()
+            # Without --wait, the hook that applies the files starts before the node is ready.
+            release.upgrade(yaml.safe_load(block("chart_apis")), "--wait=hookOnly")
+            orders = f"http://{release.service().address('gateway')}/orders"
+            assert fetch(orders, headers={"Host": "api.example.com"}).status == 401
             cluster, traffic = release.settled(1), Traffic(release)
             before = release.uids()
             with traffic:
@@ -270,6 +274,11 @@ class TestTrials:
             assert before.items() <= release.uids().items()
             for name in release.pods():
                 assert fetch(f"http://{release.pod(name).address('metrics')}/metrics").status == 200
+            with pytest.raises(CommandFailed, match="did you mean backend"):
+                release.upgrade(
+                    {"apis": {"shop": "name: shop\nbakend: http://a"}}, "--reuse-values"
+                )
+            assert fetch(orders, headers={"Host": "api.example.com"}).status == 401
 
     def test_a_new_installation_rotates_its_secret_and_no_call_fails(self, kubernetes):
         values = {"service": TRIAL["service"], "learners": SMALL | DEPLOYMENT}

@@ -1,0 +1,67 @@
+{{- /* Applies the API files in `apis` after each installation and upgrade. */ -}}
+{{- with .Values.apis }}
+{{- $options := $.Values.apply | default dict }}
+{{- $name := include "turnpike.name" $ }}
+{{- $map := include "turnpike.fit" (list $name "-apis" 63) }}
+{{- $admin := printf "--admin-url=%s" (include "turnpike.adminUrl" $) }}
+{{- $env := include "turnpike.rootCredentials" (include "turnpike.secret" $) | fromYamlArray }}
+{{- if regexMatch "^v?0\\.[1-4]\\.[0-9]" $.Values.image.tag }}
+{{- fail (printf "apis requires Turnpike 0.5.0 or later, but image.tag is %s" $.Values.image.tag) }}
+{{- end }}
+apiVersion: v1
+kind: ConfigMap
+{{ include "turnpike.metadata" (dict "chart" $ "name" $map) }}
+data:
+  {{- range $file, $text := $options.files }}
+  {{ quote $file }}: {{ toJson $text }}
+  {{- end }}
+  {{- range $api, $file := . }}
+  {{- $text := $file }}
+  {{- if not (kindIs "string" $file) }}
+  {{- $text = toPrettyJson (merge (deepCopy $file) (dict "name" $api)) }}
+  {{- end }}
+  {{ printf "%s.api.yaml" $api | quote }}: {{ toJson $text }}
+  {{- end }}
+---
+apiVersion: batch/v1
+kind: Job
+{{- $hook := dict
+  "helm.sh/hook" "post-install,post-upgrade,post-rollback"
+  "helm.sh/hook-delete-policy" "before-hook-creation"
+  "helm.sh/hook-output-log-policy" "hook-failed,hook-succeeded" }}
+{{ include "turnpike.metadata" (dict "chart" $ "name" (include "turnpike.fit" (list $name "-apply" 63)) "annotations" $hook) }}
+spec:
+  # The retries are for a cluster that is still starting. A failed apply is not repeated, because it
+  # would roll out a change again that has just been rolled back.
+  backoffLimit: 8
+  podFailurePolicy:
+    rules:
+      {{- range $api, $_ := . }}
+      - action: FailJob
+        onExitCodes: {containerName: {{ quote (print "api-" $api) }}, operator: In, values: [1, 2]}
+      {{- end }}
+  template:
+    {{- $volume := dict "name" "apis" "configMap" (dict "name" $map) }}
+    {{- include "turnpike.clientPod" (dict "chart" $ "volumes" (list $volume)) | nindent 4 }}
+      restartPolicy: Never
+      initContainers:
+        - name: ready
+          args: {{ toJson (list "cluster" "status" (printf "--check-voters=%d" (int $.Values.voters.replicas)) $admin) }}
+          {{- include "turnpike.container" (dict "chart" $ "section" "jobs" "env" $env) | nindent 10 }}
+      containers:
+        {{- range $api, $file := . }}
+        {{- $args := list "apply" (printf "/apis/%s.api.yaml" $api) "--yes" $admin }}
+        {{- $settings := $file }}
+        {{- if kindIs "string" $file }}{{ $settings = fromYaml $file }}{{ end }}
+        {{- if and $options.environment (hasKey $settings "environments") }}
+        {{- $args = append $args (print "--env=" $options.environment) }}
+        {{- end }}
+        {{- if $options.wait }}{{ $args = append $args "--wait" }}{{ end }}
+        {{- if $options.removePlansWithKeys }}{{ $args = append $args "--remove-plans-with-keys" }}{{ end }}
+        - name: {{ quote (print "api-" $api) }}
+          args: {{ toJson $args }}
+          terminationMessagePolicy: FallbackToLogsOnError
+          {{- $mount := dict "name" "apis" "mountPath" "/apis" "readOnly" true }}
+          {{- include "turnpike.container" (dict "chart" $ "section" "jobs" "env" $env "mounts" (list $mount)) | nindent 10 }}
+        {{- end }}
+{{- end }}
