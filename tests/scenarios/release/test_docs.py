@@ -4,7 +4,9 @@ import json
 import pathlib
 import re
 
+import jsonschema
 import pytest
+import yaml
 
 from conftest import BINARY, fetch, free_port
 from manual import NOT_RUN, PAGES, ROOT, RUN, block, free_ports, quickstart, replaced, run
@@ -82,10 +84,10 @@ def test_getting_started_from_top_to_bottom(tmp_path, ports):
     steps = [
         # The packages are in tests/requirements.txt, so this installs nothing.
         "export PIP_NO_INDEX=1\n" + block("start_packages"),
-        block("start_env") + block("start_service"),
-        block("start_import") + block("start_calls"),
+        block("start_service"),
+        block("start_apply") + block("start_calls"),
         block("start_issuer") + block("start_jwt"),
-        block("start_domain") + block("start_logs"),
+        block("start_domain") + block("start_production"),
     ]
     script = replaced(STOP_SERVICES + "".join(steps), ports)
     with quickstart(tmp_path, ports, arguments=["--tls", "--tls-port", str(ports["8443"])]):
@@ -94,6 +96,25 @@ def test_getting_started_from_top_to_bottom(tmp_path, ports):
     expected = re.findall(r"  # ([\[{].*)", script)
     assert len(expected) == 6 and re.search(".*".join(map(re.escape, expected)), said, re.S), said
     assert not re.search(r"amazonaws\.com(?!\.localhost)", said)
+    assert "aws " not in script and "books-production matches the file" in said
+
+
+def test_the_examples_of_api_files(tmp_path, ports):
+    with quickstart(tmp_path, ports):
+        said = run(replaced(block("readme_file") + block("file_example"), ports), tmp_path)
+    assert said.count("is live") == 3 and "deleted the API shop" in said
+    validator = jsonschema.Draft7Validator(json.loads(run("turnpike apply --print-schema", ROOT)))
+    # Each excerpt replaces those keys of a complete file.
+    everything = yaml.safe_load((ROOT / "src/stacks/api_file/tests/everything.yaml").read_text())
+    (tmp_path / "openapi.json").write_text('{"openapi": "3.0.3", "paths": {"/a": {"get": {}}}}')
+    excerpts = re.findall(r"```yaml\n(.*?)```", (ROOT / "docs/api-file.md").read_text(), re.S)
+    for excerpt in ["{}", *excerpts]:
+        settings = {key: it for key, it in everything.items() if key != "environments"}
+        validator.validate(everything | yaml.safe_load(excerpt))
+        (tmp_path / "excerpt.yaml").write_text(yaml.safe_dump(settings | yaml.safe_load(excerpt)))
+        run("turnpike apply excerpt.yaml --check", tmp_path)
+    for mistake in {"alow": "::1"}, {"allow": None}, {"plans": {"a": {"qouta": "1/day"}}}:
+        assert not validator.is_valid(everything | mistake)
 
 
 def test_the_index_lists_every_page():
