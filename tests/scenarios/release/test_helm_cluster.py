@@ -264,6 +264,8 @@ class TestTrials:
             # Without --wait, the hook that applies the files starts before the node is ready.
             release.upgrade(yaml.safe_load(block("chart_apis")), "--wait=hookOnly")
             orders = f"http://{release.service().address('gateway')}/orders"
+            with pytest.raises(CommandFailed, match="did you mean backend"):
+                release.upgrade({"apis": {"shop": "name: shop\nbakend: http://a"}})
             assert fetch(orders, headers={"Host": "api.example.com"}).status == 401
             cluster, traffic = release.settled(1), Traffic(release)
             before = release.uids()
@@ -274,11 +276,6 @@ class TestTrials:
             assert before.items() <= release.uids().items()
             for name in release.pods():
                 assert fetch(f"http://{release.pod(name).address('metrics')}/metrics").status == 200
-            with pytest.raises(CommandFailed, match="did you mean backend"):
-                release.upgrade(
-                    {"apis": {"shop": "name: shop\nbakend: http://a"}}, "--reuse-values"
-                )
-            assert fetch(orders, headers={"Host": "api.example.com"}).status == 401
 
     def test_a_new_installation_rotates_its_secret_and_no_call_fails(self, kubernetes):
         values = {"service": TRIAL["service"], "learners": SMALL | DEPLOYMENT}
