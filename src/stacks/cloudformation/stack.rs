@@ -165,6 +165,9 @@ pub(crate) struct Operation {
     /// Whether an update also undoes the changes that were made outside the stack.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) reverts_drift: bool,
+    /// The resources whose drift such an update leaves.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) keeps_drift: Vec<String>,
     /// The resources that a deletion or a rollback leaves as they are.
     pub(crate) skipped: Vec<String>,
     /// Whether a deletion leaves behind what it can't delete.

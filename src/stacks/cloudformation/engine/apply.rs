@@ -8,7 +8,7 @@ use super::phase::{Phase, walk};
 use crate::handler::{Shape, Step};
 use crate::lifecycle::Draft;
 use crate::plan::{self, Wanted, changed};
-use crate::stack::{Instance, OnFailure, Resource, Status};
+use crate::stack::{Instance, OnFailure, Operation, Resource, Status};
 use crate::template::references::Graph;
 use crate::template::{Scope, has_unknown, members, template_error, text};
 use crate::{definition, drift, resource_type, warnings};
@@ -182,7 +182,9 @@ impl<'a> Phase<'a> {
     async fn record_drift(&self, resource: &mut Resource) -> Result<(), Error> {
         let stack = &self.context.stack;
         let is_untouched = resource.step.is_none() && resource.phase != stack.phase;
-        if stack.operation.reverts_drift && !self.is_rollback() && is_untouched {
+        let Operation { reverts_drift, keeps_drift, .. } = &stack.operation;
+        let reverts = *reverts_drift && !keeps_drift.contains(&resource.name);
+        if reverts && !self.is_rollback() && is_untouched {
             Box::pin(drift::record(self.context, &self.definition, resource)).await?;
         }
         Ok(())

@@ -14,6 +14,7 @@ use turnpike_control::wire::query::Form;
 use turnpike_identity::policy::Wildcards;
 use turnpike_model::rest::Strings;
 use turnpike_model::work;
+use turnpike_observe::clock::rfc3339_millis;
 
 /// Maximum length of a token, a description or an item of a list, in bytes.
 const MAX_TEXT: usize = 1024;
@@ -114,15 +115,24 @@ impl Target<'_> {
         })
     }
 
-    /// Reads `DeploymentMode`, which AWS has only for change sets.
-    pub(super) async fn reverts_drift(&self) -> Result<bool, Error> {
+    /// Reads an update, with the parameters that AWS lacks (docs/stack-resources.md#drift-detection).
+    pub(super) async fn update(&self, stack: &Stack) -> Result<Operation, Error> {
+        let changed = rfc3339_millis(stack.updated.unwrap_or(stack.created));
+        if self.form.get("UnchangedSince").is_some_and(|expected| expected != changed) {
+            return Err(Error::validation(format!(
+                "Stack {} was updated at {changed}, after it was read. Try again.",
+                stack.name
+            )));
+        }
+        let keeps_drift = self.list("ResourcesToKeepDrift")?.unwrap_or_default();
         match self.form.get("DeploymentMode") {
-            None => Ok(false),
+            None if keeps_drift.is_empty() => self.operation(),
             Some("REVERT_DRIFT") => {
                 let supported = self.store.catalog.require(Feature::DRIFT_REVERSAL).await;
-                supported.map(|()| true).map_err(|missing| Error::validation(missing.to_string()))
+                supported.map_err(|missing| Error::validation(missing.to_string()))?;
+                Ok(Operation { reverts_drift: true, keeps_drift, ..self.operation()? })
             }
-            Some(_) => Err(Error::validation("DeploymentMode must be REVERT_DRIFT.")),
+            _ => Err(Error::validation("DeploymentMode must be REVERT_DRIFT.")),
         }
     }
 
