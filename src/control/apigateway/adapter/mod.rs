@@ -112,6 +112,14 @@ impl Document {
         scalar(&self.root["info"]["title"]).filter(|title| !title.is_empty())
     }
 
+    /// Exempts an operation from validation, given its keys in `paths`.
+    pub fn leave_unvalidated(&mut self, path: &str, verb: &str) -> Result<(), String> {
+        let item = object(&mut self.root, &["paths", path]);
+        paths::share_parameters(item, &mut self.log)?;
+        paths::leave_unvalidated(object(item, &[verb]));
+        Ok(())
+    }
+
     /// Sets the title, which becomes the API's name.
     pub fn set_title(&mut self, title: &str) {
         if self.title().as_deref() != Some(title) {

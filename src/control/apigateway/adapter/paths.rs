@@ -190,7 +190,7 @@ impl Variables {
 }
 
 /// Moves a path item's parameters into its operations, so that items can be merged.
-fn share_parameters(item: &mut Value, log: &mut Log) -> Result<(), String> {
+pub(super) fn share_parameters(item: &mut Value, log: &mut Log) -> Result<(), String> {
     let shared = item.as_object_mut().and_then(|item| item.shift_remove("parameters"));
     let Some(shared) = shared.filter(Value::is_array) else { return Ok(()) };
     for verb in verbs_of(item) {
@@ -199,6 +199,18 @@ fn share_parameters(item: &mut Value, log: &mut Log) -> Result<(), String> {
         item[&verb]["parameters"] = all.cloned().collect();
     }
     Ok(())
+}
+
+/// Removes all that would be validated from an operation. Its reference page still shows it.
+pub(super) fn leave_unvalidated(operation: &mut Value) {
+    let (body, parameters) = (take(operation, "requestBody"), take(operation, "parameters"));
+    let in_path = items(&parameters).iter().filter(|parameter| text(&parameter["in"]) == "path");
+    operation["parameters"] = json!(in_path.collect::<Vec<_>>());
+    for (field, original) in [("requestBody", body), ("parameters", parameters)] {
+        if !original.is_null() {
+            keep_original(operation, field, original);
+        }
+    }
 }
 
 /// Merges `item` into `known`, after both paths were rewritten to the same path.
@@ -227,15 +239,7 @@ fn merge(
                 method(verb)
             ));
         }
-        let (body, parameters) = (take(first, "requestBody"), take(first, "parameters"));
-        let in_path =
-            items(&parameters).iter().filter(|parameter| text(&parameter["in"]) == "path");
-        first["parameters"] = json!(in_path.collect::<Vec<_>>());
-        for (field, original) in [("requestBody", body), ("parameters", parameters)] {
-            if !original.is_null() {
-                keep_original(first, field, original);
-            }
-        }
+        leave_unvalidated(first);
         let change = format!("merged into {gateway}; the gateway does not validate these requests");
         log.add(format!("{} {path}", method(verb)), change);
     }

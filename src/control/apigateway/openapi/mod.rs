@@ -11,4 +11,5 @@ pub mod extensions;
 pub(crate) mod import;
 pub mod page;
 
+pub use import::http::problems_of_http_api;
 pub use import::title;

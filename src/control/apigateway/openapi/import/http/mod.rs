@@ -19,6 +19,7 @@ use crate::openapi::extensions::{
 use turnpike_control::wire::Members;
 use turnpike_model::annotations::Annotations;
 use turnpike_model::http::{FEATURES_TAG, KEY_FROM_AUTHORIZER, KEY_FROM_HEADER, RestFeature};
+use turnpike_model::id::ApiId;
 use turnpike_model::rest::Strings;
 use turnpike_model::tags::{ActiveTags, acting};
 use turnpike_model::work;
@@ -99,6 +100,16 @@ pub(crate) fn read(
     reader.described.stated = reader.common.stated();
     work::check().map_err(|exhausted| exhausted.to_string())?;
     Ok((reader.described, reader.common.report))
+}
+
+/// The problems for which an API with these tags would reject a document, as far as they show
+/// without a cluster.
+pub fn problems_of_http_api(text: &str, tags: &Strings) -> Vec<String> {
+    let mut active = ActiveTags::default();
+    tags.keys().for_each(|name| active.insert(name));
+    let options = Options::new(ApiId::new("unknown"), "", "");
+    let read = read(text, &options, (tags.clone(), active));
+    read.map_or_else(|problem| vec![problem], |(_, report)| report.problems())
 }
 
 impl HttpReader<'_> {
