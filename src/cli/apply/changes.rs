@@ -1,11 +1,13 @@
 //! Compares a file with the cluster, and makes the changes.
 
+use std::collections::BTreeSet;
+
 use anyhow::{Context, ensure};
 use serde_json::{Map, Value, json};
 
 use super::inputs::ApiInput;
 use super::portal::{self, ShownStage};
-use super::stack::{ApiStack, Patience};
+use super::stack::{ApiStack, Patience, StackAge};
 use super::{observation, plans};
 use crate::remote::{Remote, encoded};
 use crate::rollout_wait::Wait;
@@ -30,8 +32,7 @@ pub(super) struct Review {
     pub(super) differences: Vec<SettingDifference>,
     /// What the cluster has beyond the file, and an apply leaves alone.
     pub(super) notes: Vec<String>,
-    /// When the stack was created, in seconds since 1970.
-    created: i64,
+    age: StackAge,
 }
 
 /// An API after an apply.
@@ -45,8 +46,6 @@ pub(super) struct Applied {
     /// The deployment that has the file's content.
     pub(super) deployment: String,
     pub(super) fate: Fate,
-    /// Whether guards of the earlier file are still in force.
-    pub(super) keeps_guards: bool,
     pub(super) portal_url: Option<String>,
 }
 
@@ -54,7 +53,10 @@ impl Review {
     /// The plans that have keys, and that the file no longer has.
     pub(super) fn plans_with_keys(&self) -> Vec<&str> {
         let with_keys = self.observed.plan_use.iter().filter(|(_, it)| **it == PlanUse::Keys);
-        with_keys.map(|(name, _)| name.as_str()).collect()
+        with_keys
+            .map(|(name, _)| name.as_str())
+            .filter(|it| self.observed.serves_plan(it))
+            .collect()
     }
 
     /// Whether both would make the same changes.
@@ -73,8 +75,18 @@ impl<'a> Session<'a> {
     }
 
     pub(super) async fn review(&self, patience: Patience) -> anyhow::Result<Review> {
+        self.review_without(&BTreeSet::new(), patience).await
+    }
+
+    /// `left` has the portals that the API has just left.
+    async fn review_without(
+        &self,
+        left: &BTreeSet<(String, String)>,
+        patience: Patience,
+    ) -> anyhow::Result<Review> {
         let (remote, api) = (self.remote, &self.input.api);
-        let (mut observed, created) = self.stack.observe(patience).await?.unwrap_or_default();
+        let (mut observed, age) = self.stack.observe(patience).await?.unwrap_or_default();
+        observed.forget_portals(left);
         if observed.api().is_none() {
             self.check_name().await?;
         }
@@ -83,15 +95,18 @@ impl<'a> Session<'a> {
             observed.has_other_credential =
                 observation::has_other_credential(remote, id, credential).await?;
         }
-        for (name, id) in observed.leaving_plans(|name| api.has_plan(name)) {
-            observed.plan_use.insert(name, plans::use_of(remote, &id, created).await?);
+        let former = observed.plans().filter(|(name, _)| !api.has_plan(name));
+        for (name, id) in Vec::from_iter(former.map(|(name, id)| (name.to_owned(), id.to_owned())))
+        {
+            observed.plan_use.insert(name, plans::use_of(remote, &id, age.created).await?);
         }
         let proposal = Proposal::new(api, &observed);
         let mut differences = proposal.differences.clone();
         observation::count_requests(remote, &observed, &mut differences).await;
-        differences.extend(portal::differences(remote, api.file().portal(), &observed).await?);
+        let (portal, former) = (api.file().portal(), proposal.former_portals());
+        differences.extend(portal::differences(remote, portal, &observed, former).await?);
         let notes = observation::additions(remote, &observed).await;
-        Ok(Review { observed, proposal, differences, notes, created })
+        Ok(Review { observed, proposal, differences, notes, age })
     }
 
     /// Commands find an API by its name, so a second one with that name would break them.
@@ -127,17 +142,13 @@ impl<'a> Session<'a> {
             plans: plans.collect(),
             deployment: deployment.unwrap_or_default().to_owned(),
             fate: Fate::Pending,
-            keeps_guards: proposal.keeps_guards,
             portal_url: None,
             api,
             stage,
         })
     }
 
-    async fn update(
-        &self,
-        Review { observed, proposal, created, .. }: &Review,
-    ) -> anyhow::Result<()> {
+    async fn update(&self, Review { observed, proposal, age, .. }: &Review) -> anyhow::Result<()> {
         let (remote, file) = (self.remote, self.input.api.file());
         let stage = observed.api().zip(observed.stage());
         if let Some(((api, stage), change)) = stage.zip(proposal.stage_change.clone()) {
@@ -149,29 +160,27 @@ impl<'a> Session<'a> {
             let parameters = self.input.parameters();
             let parameters =
                 parameters.map(|(name, it)| json!({"ParameterKey": name, "ParameterValue": it}));
-            self.stack.deploy(&proposal.template, parameters.collect(), observed.exists()).await?;
+            self.stack.deploy(proposal, parameters.collect(), age).await?;
         }
         if let Some((api, stage)) =
             stage.filter(|it| proposal.removes_web_acl && it.1 == file.stage())
         {
             observation::web_acls(remote, "DisassociateWebACL", api, stage).await?;
         }
-        let is_moved = observed.applied_stage() != file.stage()
-            || observed.portal() != file.portal().map(|it| it.name());
-        if is_moved {
-            portal::withdraw(remote, observed)
-                .await
-                .context("can't take the API out of its portal")?;
-        }
         let unused = observed
             .plans()
             .filter(|(name, _)| observed.plan_use.get(*name) == Some(&PlanUse::Unused));
-        plans::delete_unused(remote, unused, *created).await.map(drop)
+        plans::delete_unused(remote, unused, age.created).await.map(drop)
     }
 
     /// Waits for the rollout if that is asked for. If the deployment is live, makes the changes that
     /// had to wait for it.
-    pub(super) async fn finish(&self, applied: &mut Applied, wait: &Wait) -> anyhow::Result<()> {
+    pub(super) async fn finish(
+        &self,
+        applied: &mut Applied,
+        first: &Review,
+        wait: &Wait,
+    ) -> anyhow::Result<()> {
         let (remote, path) = (self.remote, fate::path(&applied.api, &applied.stage));
         let mut standing = remote.get(&path).await?;
         wait.follow(remote, (&path, &applied.deployment), &mut standing).await?;
@@ -179,14 +188,15 @@ impl<'a> Session<'a> {
         if applied.fate != Fate::Live {
             return if wait.wait { applied.fate.require_live() } else { Ok(()) };
         }
-        if applied.keeps_guards {
-            let review = self.review(Patience::Repair).await?;
+        if !first.proposal.is_final {
+            let former = first.proposal.former_portals();
+            portal::withdraw(remote, &first.observed, former).await?;
+            let review = self.review_without(former, Patience::Repair).await?;
             ensure!(
                 !review.proposal.deploys,
                 "the API has been changed again; check it with `turnpike diff`"
             );
             self.update(&review).await?;
-            applied.keeps_guards = false;
         }
         let Some(wanted) = self.input.api.file().portal() else { return Ok(()) };
         let (observed, _) = self.stack.observe(Patience::Wait).await?.unwrap_or_default();

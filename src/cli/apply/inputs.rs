@@ -1,5 +1,6 @@
 //! Reads an API file, and the files and variables that it names.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -94,15 +95,19 @@ impl FileChoice {
         } else if file.has_backend() || labels.is_empty() {
             labels.insert(0, None);
         }
-        let (mut names, mut warnings) = (Vec::new(), Vec::new());
+        let (mut names, mut warnings, mut domains) = (Vec::new(), Vec::new(), BTreeSet::new());
         for label in labels {
-            let api =
-                self.named(file.select(label).map_err(Into::into).and_then(|it| self.wanted(it)));
+            let api = file.select(label).map_err(Into::into).and_then(|it| self.wanted(it));
+            let api = self.named(api.and_then(|api| Ok(api.check_document().map(|()| api)?)));
             let api = api.with_context(|| {
                 label.map_or("invalid file".into(), |it| format!("invalid environment {it}"))
             })?;
             let new = api.warnings.iter().chain(&api.repairs).filter(|it| !warnings.contains(*it));
             warnings.extend(new.cloned().collect::<Vec<_>>());
+            if api.file().domain().is_some_and(|it| !domains.insert(it.to_owned())) {
+                let problem = "another environment has this name; they cannot share a cluster";
+                warnings.push(api.file().error(&["domain"], problem).to_string());
+            }
             names.push(api.file().name());
         }
         warnings.iter().for_each(|it| self.warn(it));
@@ -152,13 +157,16 @@ impl FileChoice {
         self.path().parent().unwrap_or(Path::new("")).join(path)
     }
 
+    /// The errors do not quote a name that could be the secret itself.
     fn secret(&self, source: &Source) -> anyhow::Result<Vec<u8>> {
-        match &source.env {
-            Some(name) => Ok(variable(name)
-                .with_context(|| format!("the variable {name} is not set"))?
-                .into()),
-            None => read(&self.beside(source.file.as_deref().unwrap_or_default()), MAX_SECRET_FILE),
-        }
+        let Some(name) = &source.env else {
+            let path = self.beside(source.file.as_deref().unwrap_or_default());
+            ensure!(path.exists(), "the file does not exist; its path is relative to the API file");
+            return read(&path, MAX_SECRET_FILE);
+        };
+        let is_name = !name.contains(char::is_lowercase) && name.split('_').all(|it| it.len() < 16);
+        let shown = if is_name { name } else { "that env names" };
+        Ok(variable(name).with_context(|| format!("the variable {shown} is not set"))?.into())
     }
 
     fn credential(&self, source: &Source, header: &str) -> anyhow::Result<String> {
@@ -185,7 +193,7 @@ impl FileChoice {
         key: Option<&Source>,
         domain: &str,
     ) -> anyhow::Result<(CertificateChain, Option<String>)> {
-        let all = pem::certificates(&self.secret(source)?)
+        let all = pem::certificates(&self.secret(source).context("can't read the certificate")?)
             .map_err(|it| anyhow!("invalid certificate: {it}"))?;
         let (leaf, issuers) = all.split_first().context("the file has no certificate")?;
         let chain = CertificateChain {
@@ -193,8 +201,8 @@ impl FileChoice {
             chain: pem::write_certificates(issuers),
         };
         let Some(key) = key else { return Ok((chain, None)) };
-        let key =
-            pem::private_key(&self.secret(key)?).map_err(|it| anyhow!("invalid key: {it}"))?;
+        let key = pem::private_key(&self.secret(key).context("can't read the key")?)
+            .map_err(|it| anyhow!("invalid key: {it}"))?;
         let key = pem::write_key(&key);
         with_key(vec![leaf.clone()], key.as_bytes()).map_err(|it| anyhow!("invalid key: {it}"))?;
         ensure!(

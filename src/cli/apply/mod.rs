@@ -23,7 +23,7 @@ use super::output::{self, Output};
 use super::rollout_wait::Wait;
 use changes::Session;
 use inputs::{FileChoice, Secrecy};
-use stack::{ApiStack, Patience};
+use stack::{ApiStack, Patience, StackAge};
 use turnpike_api_file::{Observed, Proposal};
 use turnpike_import::all;
 use turnpike_model::json::{take, text};
@@ -106,6 +106,10 @@ impl Apply {
         } else if self.print_template {
             let input = self.file.read(Secrecy::Unread)?;
             let mut template = Proposal::new(&input.api, &Observed::default()).template;
+            output::mention(
+                "note: this template is for a new stack; for an API that exists, edit the \
+                 template that `aws cloudformation get-template` prints",
+            );
             // Without this record, an apply refuses to overwrite the stack that the template creates.
             take(&mut template, "Metadata");
             return Ok(output::json(&template)?);
@@ -116,6 +120,9 @@ impl Apply {
         match self.output {
             Output::Table => output::say(preview::lines(&input.api, &review)),
             Output::Json => preview::warn_of_openings(&review),
+        }
+        if let Some(why) = review.proposal.refusal {
+            bail!("{why}; nothing was changed");
         }
         let with_keys = review.plans_with_keys().join(", ");
         ensure!(
@@ -137,7 +144,7 @@ impl Apply {
         }
         let mut applied = session.apply(&review).await?;
         // The output comes first even after a rollback, because it names the API.
-        let finished = session.finish(&mut applied, &self.wait).await;
+        let finished = session.finish(&mut applied, &review, &self.wait).await;
         self.output.print(&applied.to_json(&review), applied.lines(&input.api, &review))?;
         finished
     }
@@ -163,14 +170,15 @@ impl Delete {
     pub(super) async fn run(&self) -> anyhow::Result<()> {
         let (file, remote) = (self.file.select()?, self.admin.remote()?);
         let (name, stack) = (file.name(), ApiStack::new(&remote, &file));
-        let Some((observed, created)) = stack.observe(Patience::Repair).await? else {
+        let Some((observed, StackAge { created, .. })) = stack.observe(Patience::Repair).await?
+        else {
             let result = json!({"api": null, "keptPlans": {}});
             return self.output.print(&result, format!("there is no API {name} from a file"));
         };
         if !self.yes && !output::confirm(&format!("Delete the API {name}?"))? {
             bail!("the deletion was canceled; nothing was changed");
         }
-        portal::withdraw(&remote, &observed).await?;
+        portal::withdraw(&remote, &observed, &observed.portals()).await?;
         // The API goes first, so that it never serves without its web ACL.
         if let Some(api) = observed.api() {
             if let Some(domain) = observed.domain() {
@@ -188,11 +196,12 @@ impl Delete {
             deleted.with_context(|| format!("can't delete the API {name}"))?;
         }
         let kept = plans::delete_unused(&remote, observed.plans(), created).await?;
+        let mut lines = vec![format!("deleted the API {name}")];
+        for (plan, id) in &kept {
+            let renamed = plans::retire(&remote, &format!("{name}-{plan}"), id).await?;
+            lines.push(format!("kept the plan {plan} for its keys and usage, as {renamed}"));
+        }
         stack.delete().await?;
-        let lines = kept
-            .iter()
-            .map(|(plan, id)| format!("kept the plan {plan} ({id}) for its keys and usage"));
-        let lines = output::lines([format!("deleted the API {name}")].into_iter().chain(lines));
-        self.output.print(&json!({"api": observed.api(), "keptPlans": kept}), lines)
+        self.output.print(&json!({"api": observed.api(), "keptPlans": kept}), output::lines(lines))
     }
 }

@@ -36,7 +36,7 @@ pub(super) async fn use_of(remote: &Remote, plan: &str, since: i64) -> anyhow::R
     Ok(PlanUse::Unused)
 }
 
-/// Takes plans off their stages, and deletes those that are unused. Returns the others by name.
+/// Deletes those plans that are unused. Returns the others by name.
 pub(super) async fn delete_unused<'a>(
     remote: &Remote,
     plans: impl Iterator<Item = (&'a str, &'a str)>,
@@ -60,4 +60,12 @@ pub(super) async fn delete_unused<'a>(
         remote.call("DELETE", &path, None).await?;
     }
     Ok(kept)
+}
+
+/// Frees the name of a deleted API's plan, because commands find a plan by its name.
+pub(super) async fn retire(remote: &Remote, name: &str, id: &str) -> anyhow::Result<String> {
+    let name = format!("{name}-deleted-{id}");
+    let patch = json!({"patchOperations": [{"op": "replace", "path": "/name", "value": name}]});
+    remote.call("PATCH", &format!("/usageplans/{id}"), Some(patch)).await?;
+    Ok(name)
 }

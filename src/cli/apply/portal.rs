@@ -3,6 +3,8 @@
 //! A stack cannot do this. A portal holds customers and may show several APIs, so no stack may own it,
 //! and its pages must wait for the end of a rollout, which outlasts a stack's update.
 
+use std::collections::BTreeSet;
+
 use anyhow::{Context, ensure};
 use serde_json::{Value, json};
 
@@ -115,20 +117,19 @@ pub(super) async fn differences(
     remote: &Remote,
     wanted: Option<&Portal>,
     observed: &Observed,
+    former: &BTreeSet<(String, String)>,
 ) -> anyhow::Result<Vec<SettingDifference>> {
-    let former = observed.portal().map(str::to_owned);
-    let Some(wanted) = wanted else {
-        return Ok(former
-            .map(|it| SettingDifference::new("portal", Some(it), None))
-            .into_iter()
-            .collect());
+    let removal = |(name, stage): &(String, String)| SettingDifference {
+        applies: Timing::AfterDeployment,
+        ..SettingDifference::new("portal", Some(format!("{name}, with the stage {stage}")), None)
     };
-    let (name, shown, mut found) =
-        (Some(wanted.name().to_owned()), ShownStage::of(observed), Vec::new());
+    let mut found: Vec<_> = former.iter().map(removal).collect();
+    let Some(wanted) = wanted else { return Ok(found) };
+    let shown = ShownStage::of(observed);
     let site = Site::find(remote, wanted.name(), &shown).await?;
     let is_included = site.as_ref().is_some_and(|it| it.is_published() && !it.product.is_null());
-    if !is_included || former != name {
-        found.push(SettingDifference::new("portal", former.filter(|it| it != wanted.name()), name));
+    if !is_included || observed.portal() != Some(wanted.name()) {
+        found.push(SettingDifference::new("portal", None, Some(wanted.name().to_owned())));
     } else if observed.canary.is_none() && site.as_ref().is_some_and(|it| !it.shows(&shown)) {
         let [before, after] =
             ["pages of an earlier deployment", "current pages"].map(|it| Some(it.to_owned()));
@@ -187,10 +188,22 @@ pub(super) async fn show(
     Ok(url)
 }
 
-/// Takes the API out of the portal that the last apply has named. The portal keeps its customers.
-pub(super) async fn withdraw(remote: &Remote, observed: &Observed) -> anyhow::Result<()> {
-    let (Some(name), shown) = (observed.portal(), ShownStage::of(observed)) else { return Ok(()) };
-    let Some(site) = Site::find(remote, name, &shown).await? else { return Ok(()) };
+/// Takes the API out of portals, given their names and the stages that they show. They keep their
+/// customers.
+pub(super) async fn withdraw(
+    remote: &Remote,
+    observed: &Observed,
+    portals: &BTreeSet<(String, String)>,
+) -> anyhow::Result<()> {
+    for (name, stage) in portals {
+        let left = leave(remote, name, &ShownStage { stage, ..ShownStage::of(observed) }).await;
+        left.with_context(|| format!("can't take the API out of the portal {name}"))?;
+    }
+    Ok(())
+}
+
+async fn leave(remote: &Remote, name: &str, shown: &ShownStage<'_>) -> anyhow::Result<()> {
+    let Some(site) = Site::find(remote, name, shown).await? else { return Ok(()) };
     for (_, id) in shown.plans.iter().filter(|(_, id)| site.offer(id).is_some()) {
         remote.call("DELETE", &site.offer_path(id), None).await?;
     }

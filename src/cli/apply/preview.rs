@@ -30,6 +30,13 @@ pub(super) fn lines(api: &WantedApi, review: &Review) -> String {
     if let Some(deployment) = &review.proposal.rolling_out {
         lines.push(format!("note: the file's deployment {deployment} is still being rolled out"));
     }
+    if is_gradual && review.proposal.is_closing {
+        lines.push(
+            "note: until the rollout ends, the earlier deployment serves requests that the file \
+             rejects; `turnpike canary promote` ends it at once"
+                .to_owned(),
+        );
+    }
     let has_new_routes = review
         .differences
         .iter()
@@ -109,7 +116,7 @@ impl Applied {
         }];
         if self.fate == Fate::Pending {
             lines.push(format!("follow it:  turnpike canary status {name} '{stage}' --wait"));
-            if self.keeps_guards || api.file().portal().is_some() {
+            if !review.proposal.is_final || api.file().portal().is_some() {
                 lines.push(
                     "some changes wait for the rollout; apply again after it, or with --wait"
                         .to_owned(),

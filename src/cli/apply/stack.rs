@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::output::{self, Progress};
 use crate::remote::{Refused, Remote};
-use turnpike_api_file::{Environment, Observed};
+use turnpike_api_file::{Environment, Observed, Proposal};
 use turnpike_model::json::{items, text};
 use turnpike_observe::clock::parse_rfc3339;
 
@@ -27,6 +27,15 @@ pub(super) enum Patience {
     Wait,
     /// It also cancels an operation that does not end, and completes a failed rollback.
     Repair,
+}
+
+/// When a stack was created and changed.
+#[derive(Default)]
+pub(super) struct StackAge {
+    /// In seconds since 1970.
+    pub(super) created: i64,
+    /// As the stack reports it; `None` if there is no stack.
+    changed: Option<String>,
 }
 
 pub(super) struct ApiStack<'a> {
@@ -102,11 +111,11 @@ impl<'a> ApiStack<'a> {
         }
     }
 
-    /// Reads the stack and its drift, with the time of its creation in seconds since 1970.
+    /// Reads the stack and its drift.
     pub(super) async fn observe(
         &self,
         patience: Patience,
-    ) -> anyhow::Result<Option<(Observed, i64)>> {
+    ) -> anyhow::Result<Option<(Observed, StackAge)>> {
         let name = &self.name;
         let Some(found) = self.settled(name, patience).await? else { return Ok(None) };
         let template = self.call("GetTemplate", name, json!({})).await?;
@@ -124,17 +133,21 @@ impl<'a> ApiStack<'a> {
         self.call("DetectStackDrift", name, json!({})).await?;
         let drifts = self.call("DescribeStackResourceDrifts", name, json!({})).await?;
         observed.add_drifts(items(&drifts["StackResourceDrifts"]));
-        Ok(Some((observed, parse_rfc3339(text(&found["CreationTime"])).unwrap_or_default())))
+        let created = text(&found["CreationTime"]);
+        let changed = Some(found["LastUpdatedTime"].as_str().unwrap_or(created).to_owned());
+        let created = parse_rfc3339(created).unwrap_or_default();
+        Ok(Some((observed, StackAge { created, changed })))
     }
 
-    /// Gives the stack a template, and waits for the result.
+    /// Gives the stack a proposal's template, unless another command has changed the stack since it
+    /// was read. Waits for the result.
     pub(super) async fn deploy(
         &self,
-        template: &Value,
+        proposal: &Proposal,
         parameters: Value,
-        exists: bool,
+        age: &StackAge,
     ) -> anyhow::Result<()> {
-        let body = template.to_string();
+        let (body, exists) = (proposal.template.to_string(), age.changed.is_some());
         ensure!(
             body.len() <= MAX_TEMPLATE,
             "the API's definition has {} bytes, but a stack takes at most {MAX_TEMPLATE}; remove \
@@ -147,6 +160,10 @@ impl<'a> ApiStack<'a> {
             false => ("CreateStack", ("OnFailure", "DELETE"), "CREATE_COMPLETE"),
         };
         input[option] = value.into();
+        if let Some(changed) = &age.changed {
+            input["UnchangedSince"] = changed.as_str().into();
+            input["ResourcesToKeepDrift"] = json!(proposal.spared);
+        }
         let begun = self.call(action, &self.name, input).await;
         let begun = begun
             .map_err(|error| anyhow!("can't apply the file: {}", advise(&format!("{error:#}"))))?;
@@ -156,8 +173,8 @@ impl<'a> ApiStack<'a> {
             .context("lost track of the apply, which continues; check it with `turnpike diff`")?;
         let ended = ended.unwrap_or_default();
         if ended["StackStatus"] == success {
-            if let Some(reason) = ended["StackStatusReason"].as_str() {
-                output::mention(format!("warning: {reason}"));
+            if ended["StackStatusReason"].is_string() {
+                self.print_warnings(arn, &begun["OperationId"]).await;
             }
             return Ok(());
         }
@@ -165,12 +182,27 @@ impl<'a> ApiStack<'a> {
         bail!("the apply failed, and {result}: {}", self.failure(arn, &begun["OperationId"]).await)
     }
 
+    /// The events of an operation, from the newest on.
+    async fn events(&self, stack: &str, operation: &Value) -> Vec<Value> {
+        let all = self.call("DescribeStackEvents", stack, json!({})).await.unwrap_or_default();
+        items(&all["StackEvents"])
+            .iter()
+            .filter(|it| it["OperationId"] == *operation)
+            .cloned()
+            .collect()
+    }
+
+    async fn print_warnings(&self, stack: &str, operation: &Value) {
+        let events = self.events(stack, operation).await;
+        let of_resources = events.iter().filter(|it| it["PhysicalResourceId"] != stack);
+        let warnings = of_resources
+            .filter_map(|it| text(&it["ResourceStatusReason"]).strip_prefix("Warning: "));
+        warnings.for_each(|it| output::mention(output::lines([format!("warning: {it}")])));
+    }
+
     /// The first failure of an operation.
     async fn failure(&self, stack: &str, operation: &Value) -> String {
-        let events = self.call("DescribeStackEvents", stack, json!({})).await.unwrap_or_default();
-        let mut own =
-            items(&events["StackEvents"]).iter().filter(|it| it["OperationId"] == *operation);
-        let Some(event) = own.rfind(|it| has_failed(it)) else {
+        let Some(event) = self.events(stack, operation).await.into_iter().rfind(has_failed) else {
             return format!("see the events of the stack {}", self.name);
         };
         let [id, reason] = ["LogicalResourceId", "ResourceStatusReason"].map(|it| text(&event[it]));

@@ -14,6 +14,9 @@ use turnpike_model::transparent::ANY_STATUS;
 
 /// Stands for the backend while the document is repaired, so that its base paths can be read.
 const PLACEHOLDER: &str = "http://backend.invalid";
+/// Parts of the repairs that change no request. A transparent API keeps trailing slashes.
+const HARMLESS: [&str; 5] =
+    [PLACEHOLDER, "trailing slash", "added a description", "replaced nullable", "renamed"];
 const KEY_SCHEME: &str = "gateway_api_key";
 
 /// A document that the import accepts.
@@ -23,6 +26,8 @@ pub(crate) struct ApiDocument {
     pub(crate) operations: Vec<DocumentedRoute>,
     /// The repairs that the document needed, in sentences.
     pub(crate) repairs: Vec<String>,
+    /// The paths whose routes match more requests than they do, each with the path of its routes.
+    pub(crate) widened: Vec<(String, String)>,
 }
 
 /// An operation of the document.
@@ -41,11 +46,15 @@ impl ApiDocument {
     pub(crate) fn empty(title: &str) -> Self {
         let root =
             json!({"openapi": "3.0.3", "info": {"title": title, "version": "1"}, "paths": {}});
-        Self { root, operations: Vec::new(), repairs: Vec::new() }
+        Self { root, operations: Vec::new(), repairs: Vec::new(), widened: Vec::new() }
     }
 
-    /// Reads and repairs a service's document.
-    pub(crate) fn read(bytes: &[u8], title: &str, validate: bool) -> Result<Self, String> {
+    /// Reads and repairs a service's document. `validates` selects the routes to validate, if any are.
+    pub(crate) fn read(
+        bytes: &[u8],
+        title: &str,
+        validates: Option<impl Fn(&RoutePattern) -> bool>,
+    ) -> Result<Self, String> {
         let mut document = Document::parse(bytes)?;
         if document.root().get("swagger").is_some() {
             return Err("the document is Swagger 2.0; convert it to OpenAPI 3".to_owned());
@@ -58,28 +67,37 @@ impl ApiDocument {
         }
         document.adapt(&adapter::Options {
             backend: Some(PLACEHOLDER.to_owned()),
-            validate,
+            validate: validates.is_some(),
             http_features: Some(String::new()),
             ..adapter::Options::default()
         })?;
         let repairs = document.repairs().iter().filter(|it| {
-            // A transparent API keeps trailing slashes, and the other two repairs change no request.
-            it.place != "openapi"
-                && ![PLACEHOLDER, "trailing slash"].iter().any(|part| it.change.contains(part))
+            it.place != "openapi" && !HARMLESS.iter().any(|part| it.change.contains(part))
         });
+        let widened = repairs.clone().filter_map(|it| {
+            let (new, _) =
+                it.change.strip_prefix("changed to ")?.split_once(", which matches more")?;
+            Some((it.place.strip_prefix("path ")?.to_owned(), new.to_owned()))
+        });
+        let widened = widened.collect();
         let repairs = repairs.map(|it| format!("{}: {}", it.place, it.change)).collect();
         document.set_title(title);
+        let operations = operations(document.root());
+        for DocumentedRoute { pattern, place, .. } in &operations {
+            if validates.as_ref().is_some_and(|validates| !validates(pattern)) {
+                document.leave_unvalidated(&place.0, &place.1)?;
+            }
+        }
         let mut root = document.root().clone();
         // The stack sets the API's tags, and the file alone decides who may call a route.
         if let Some(Value::Array(tags)) = root.get_mut("tags") {
             tags.retain(|tag| tag.get(TAG_VALUE).is_none());
         }
         take(&mut root, "security");
-        let operations = operations(&root);
         if operations.is_empty() {
             return Err("the document has no operations".to_owned());
         }
-        Ok(Self { root, operations, repairs })
+        Ok(Self { root, operations, repairs, widened })
     }
 
     /// The base path that the file's own routes get.

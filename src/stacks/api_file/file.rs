@@ -1,5 +1,6 @@
 //! Reads a file, and merges an environment into its top-level settings.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
 use serde_json::{Value, json};
@@ -30,6 +31,8 @@ pub struct Environment {
     pub(crate) settings: Settings,
     /// The keys of `routes` as they are written.
     pub(crate) route_keys: Vec<String>,
+    /// Whether the top level or the environment has plans, even if the environment turns them off.
+    pub(crate) has_plans: bool,
     lines: Lines,
 }
 
@@ -73,6 +76,7 @@ impl ApiFile {
     pub fn select(&self, label: Option<&str>) -> Result<Environment, FileError> {
         let mut merged = without_switched_off(self.root.clone());
         let mut environments = take(&mut merged, ENVIRONMENTS);
+        let inherits_plans = members(&merged["plans"]).next().is_some();
         if let Some(label) = label {
             let own = take(&mut environments, label);
             if own.is_null() {
@@ -92,7 +96,8 @@ impl ApiFile {
         let route_keys = members(&merged["routes"]).map(|(key, _)| key.clone()).collect();
         let settings = deserialize(merged).map_err(|(path, why)| self.lines.error(&path, why))?;
         let (base_name, label) = (self.name.clone(), label.map(str::to_owned));
-        Ok(Environment { base_name, label, settings, route_keys, lines: self.lines.clone() })
+        let (has_plans, lines) = (inherits_plans || !settings.plans.is_empty(), self.lines.clone());
+        Ok(Environment { base_name, label, settings, route_keys, has_plans, lines })
     }
 }
 
@@ -125,26 +130,41 @@ fn other_kind(root: &Value) -> Option<&'static str> {
 /// Gives an entry without a value its defaults. Any other key without a value is an error, because
 /// an `allow` whose items are all commented out must not let everyone in.
 fn fill_blanks(value: &mut Value, path: &mut Path, lines: &Lines) -> Result<(), FileError> {
+    let keys: Vec<_> = path.iter().map(String::as_str).collect();
+    if let [.., "headers", "request" | "response"] = keys[..] {
+        let mut seen = BTreeSet::new();
+        if let Some((name, _)) = members(value).find(|it| !seen.insert(it.0.to_ascii_lowercase())) {
+            path.push(name.clone());
+            return Err(lines.error(path, "the header is already listed in another case"));
+        }
+    }
     let children: Vec<(String, &mut Value)> = match value {
         Value::Object(all) => all.iter_mut().map(|(key, it)| (key.clone(), it)).collect(),
         Value::Array(all) => {
             all.iter_mut().enumerate().map(|(at, it)| (at.to_string(), it)).collect()
         }
         Value::Null => {
-            let keys: Vec<_> = path.iter().map(String::as_str).collect();
-            match keys[..] {
-                [.., "headers", "request" | "response", _] => {}
-                [.., "plans" | "routes" | "offers" | ENVIRONMENTS, _] => *value = json!({}),
-                [.., key] if key.contains(':') => {
-                    return Err(lines.error(path, "add a space after the colon"));
+            let problem = match keys[..] {
+                [.., "headers", "request" | "response", _] if lines.spells_null(path) => {
+                    return Ok(());
                 }
-                _ => {
-                    return Err(
-                        lines.error(path, "the value is missing; add one, or remove the key")
-                    );
+                [.., "plans" | "routes" | "offers" | ENVIRONMENTS, _] => {
+                    *value = json!({});
+                    return Ok(());
                 }
-            }
-            return Ok(());
+                [.., key] if key.contains(':') => "add a space after the colon",
+                [.., key]
+                    if key.starts_with(char::is_numeric)
+                        && !key.bytes().all(|it| it.is_ascii_digit()) =>
+                {
+                    "write numbers without commas"
+                }
+                [.., "headers", "request" | "response", _] => {
+                    "the value is missing; add one, or write null to remove the header"
+                }
+                _ => "the value is missing; add one, or remove the key",
+            };
+            return Err(lines.error(path, problem));
         }
         _ => return Ok(()),
     };
@@ -229,7 +249,16 @@ fn reword(message: &str) -> String {
     let mut quoted = message.split('`').skip(1).step_by(2);
     let first = quoted.next().unwrap_or_default();
     if message.starts_with("unknown field") {
-        format!("unknown key {first:.100}; {}", suggestion(first, quoted))
+        let is_top_level = message.contains("`environments`");
+        let advice = match first {
+            "rate" | "burst" | "body" | "timeout" | "per-address" if is_top_level => {
+                "put it below the key limits".to_owned()
+            }
+            "quota" if is_top_level => "put it into a plan, below the key plans".to_owned(),
+            "env" | "envs" if is_top_level => "did you mean environments?".to_owned(),
+            _ => suggestion(first, quoted),
+        };
+        format!("unknown key {first:.100}; {advice}")
     } else if message.starts_with("unknown variant") {
         format!("unknown value {first:.100}; {}", suggestion(first, quoted))
     } else if message.starts_with("missing field") {

@@ -69,6 +69,14 @@ impl TokenRate {
     }
 }
 
+/// Whether a difference's setting is one of the [`StageGuards`].
+pub(crate) fn is_guard(setting: &str) -> bool {
+    let is_rate = setting.ends_with(".rate") && !setting.starts_with("plans.");
+    is_rate
+        || setting.starts_with("web ACL")
+        || ["allow", "deny", "attacks", "limits.per-address"].contains(&setting)
+}
+
 /// The names of the rules that `attacks` can exempt.
 pub(crate) fn attack_rules() -> impl Iterator<Item = &'static str> {
     GROUPS.into_iter().flat_map(rules_of)

@@ -7,12 +7,16 @@
 
 mod proposal;
 
+mod transition;
+
 mod resource_differences;
 mod route_differences;
 mod template;
 
 mod observed;
 mod wanted;
+
+mod warnings;
 
 mod document;
 mod record;
@@ -31,6 +35,7 @@ mod difference;
 mod forms;
 mod pattern;
 mod values;
+mod variables;
 mod yaml;
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! What the caller has read of an API in the cluster.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
@@ -26,7 +26,7 @@ pub struct Observed {
     pub draft: Option<Parts>,
     /// The name of the stage's web ACL.
     pub web_acl: Option<String>,
-    /// The use of each of the [`Observed::leaving_plans`], by its name.
+    /// The use of each plan that the file does not have, by its name.
     pub plan_use: BTreeMap<String, PlanUse>,
     /// Whether the stored credential of the backend differs from the file's.
     pub has_other_credential: bool,
@@ -101,6 +101,17 @@ impl Observed {
         self.record.portal.as_deref()
     }
 
+    /// All portals that may show the API, each with the stage that it shows.
+    pub fn portals(&self) -> BTreeSet<(String, String)> {
+        let last = self.record.portal.clone().map(|name| (name, self.record.stage.clone()));
+        self.record.former_portals.iter().cloned().chain(last).collect()
+    }
+
+    /// Notes that these portals no longer show the API.
+    pub fn forget_portals(&mut self, left: &BTreeSet<(String, String)>) {
+        self.record.former_portals.retain(|it| !left.contains(it));
+    }
+
     /// The IDs of the stack's deployments.
     pub fn deployments(&self) -> impl Iterator<Item = &str> {
         self.record.deployments.iter().filter_map(|it| self.id_of(&it.logical_id()))
@@ -112,10 +123,20 @@ impl Observed {
         names.filter_map(|name| Some((name.as_str(), self.id_of(&plan_id(name))?)))
     }
 
-    /// The name and the ID of each plan that the stack has in use, and `keeps` rejects.
-    pub fn leaving_plans(&self, keeps: impl Fn(&str) -> bool) -> Vec<(String, String)> {
-        let leaving = self.plans().filter(|(name, _)| self.record.plans[*name] && !keeps(name));
-        leaving.map(|(name, id)| (name.to_owned(), id.to_owned())).collect()
+    /// Whether the file of the last apply had a plan.
+    pub fn serves_plan(&self, name: &str) -> bool {
+        self.record.plans.get(name) == Some(&true)
+    }
+
+    /// The properties that a resource has now, or null.
+    pub(crate) fn actual(&self, logical_id: &str) -> Value {
+        let written = self.drifts.get(logical_id).map(|it| text(&it["ActualProperties"]));
+        serde_json::from_str(written.unwrap_or_default()).unwrap_or_default()
+    }
+
+    /// Whether a resource of the stack has been changed or deleted by hand.
+    pub(crate) fn has_drifted(&self, logical_id: &str) -> bool {
+        self.drifts.get(logical_id).is_some_and(|it| it["StackResourceDriftStatus"] != "IN_SYNC")
     }
 
     /// The parts of a deployment.

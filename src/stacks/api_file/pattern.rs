@@ -75,6 +75,12 @@ impl RoutePattern {
         self.verb == other.verb && self.segments() == other.segments()
     }
 
+    /// Whether this pattern is meant for another one too: it has the same path, or ends with
+    /// `{name+}`. `/users/{id}` covers `/users/export`, but is not meant for it.
+    pub(crate) fn includes(&self, other: &Self) -> bool {
+        self.covers(other) && (self.path.ends_with("+}") || self.segments() == other.segments())
+    }
+
     /// Whether this pattern matches all requests that another one matches.
     pub(crate) fn covers(&self, other: &Self) -> bool {
         (self.verb == ANY || self.verb == other.verb) && self.fits(other, false)

@@ -116,8 +116,10 @@ impl FilePool {
             "Port": 80,
             "DefaultActions": [{"Type": "forward", "TargetGroupArn": {"Ref": group}}],
         });
+        let mut targets = resource("TargetGroup", self.target_group(api));
+        targets["ExactProperties"] = json!(["Tags"]);
         [
-            (group, resource("TargetGroup", self.target_group(api))),
+            (group, targets),
             (balancer, resource("LoadBalancer", json!({"Name": self.name, "Scheme": "internal"}))),
             (listener, resource("Listener", forwarding)),
         ]
@@ -134,7 +136,12 @@ impl FilePool {
             (path, Protocol::Grpc) => (path, json!({"GrpcCode": "0"})),
             (path, _) => (path, json!({"HttpCode": "200-399"})),
         };
-        let mut attributes = vec![(attribute::STICKINESS, self.sticky.is_some().to_string())];
+        // The defaults are declared too, so that a change of them is drift.
+        let mut attributes = vec![
+            (attribute::ALGORITHM, "round_robin".to_owned()),
+            (attribute::SLOW_START, "0".to_owned()),
+            (attribute::STICKINESS, self.sticky.is_some().to_string()),
+        ];
         attributes.extend(self.sticky.map(|sticky| match sticky {
             Sticky::Cookie => (attribute::STICKINESS_TYPE, "lb_cookie".to_owned()),
             Sticky::SourceIp => (attribute::STICKINESS_TYPE, "source_ip".to_owned()),

@@ -3,22 +3,21 @@
 //! Three rules shape the template beyond the file's content:
 //!
 //! - The deployments that may still serve stay in it with their pools, so a rollout has its base.
-//! - A plan that has keys or usage stays in it, without the stage.
-//! - If the new deployment rejects requests that the old one serves, a guard that the file loosens
-//!   stays until the new deployment is live. Otherwise, the old deployment would serve behind the new
-//!   guards, with less protection than both files give.
+//! - A plan stays in it, without the stage, until it is deleted. That happens only if it is unused.
+//! - It has the guards of the [`Transition`] until the file's deployment is live.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
 use crate::difference::{SettingDifference, Timing};
+use crate::guards::is_guard;
 use crate::observed::{Observed, PlanUse, is_same};
 use crate::record::{ApplyRecord, Generation, plan_id};
 use crate::route_differences::{DeployedSettings, other_changes, pools_of};
+use crate::transition::{Transition, guarded_by_hand};
 use crate::wanted::WantedApi;
 use crate::{resource_differences, template};
-use turnpike_model::json::text;
 
 /// What an apply would do.
 pub struct Proposal {
@@ -32,8 +31,14 @@ pub struct Proposal {
     pub deploys: bool,
     /// The ID of the deployment with the file's content, if that is being rolled out.
     pub rolling_out: Option<String>,
-    /// Whether the template keeps guards that a later apply has to remove.
-    pub keeps_guards: bool,
+    /// Whether no further update is needed after the deployment is live.
+    pub is_final: bool,
+    /// Whether an earlier deployment serves requests that the file rejects.
+    pub is_closing: bool,
+    /// Why the changes cannot be made in one apply, if that is so.
+    pub refusal: Option<&'static str>,
+    /// The resources whose drift the update has to leave.
+    pub spared: Vec<String>,
     /// The body of an `UpdateStage` call that has to precede the update.
     pub stage_change: Option<Value>,
     /// Whether the stage has to lose a web ACL that the stack does not own.
@@ -46,31 +51,25 @@ impl Proposal {
     pub fn new(api: &WantedApi, observed: &Observed) -> Self {
         let (base, canary) = (observed.base.as_deref(), observed.canary.as_deref());
         let is_renamed = observed.exists() && observed.record.stage != api.file.stage();
-        let wanted =
-            |id| observed.generation_of(id).filter(|it| it.digest == api.digest && !is_renamed);
+        let with_content = |id| observed.generation_of(id).filter(|it| it.digest == api.digest);
+        let wanted = |id| with_content(id).filter(|_| !is_renamed);
         let current = wanted(canary).or(wanted(base));
         let rolling_out = wanted(canary).and(observed.canary.clone());
+        let is_live = current.is_some() && rolling_out.is_none();
         let mut record = next_record(api, observed, current, is_renamed);
-        let mut differences = deployment_changes(api, observed, current.is_some(), &record);
-        differences.extend(resource_differences::changes(
-            observed,
-            &template::write(api, &record, &observed.template),
-            &record,
-        ));
-        if observed.has_other_credential
-            && differences.iter().all(|it| it.setting != "backend-credential")
-        {
-            let [before, after] = ["****", "another value"].map(|it| Some(it.to_owned()));
-            differences.push(SettingDifference::new("backend-credential", before, after));
+        let mut transition = if is_live {
+            Transition::ended(api)
+        } else {
+            Transition::new(api, observed, is_renamed)
+        };
+        if is_renamed && api.file.has_rollout() && base.is_some() && with_content(base).is_none() {
+            transition.refusal = Some(
+                "a new stage has no rollout; change the stage and the routes or backends in \
+                 separate applies",
+            );
         }
-        if current.is_none() || rolling_out.is_some() {
-            keep_guards(api, observed, &mut record, is_renamed);
-        }
-        let held = api.guards.looser_than(&record.guards);
-        differences
-            .iter_mut()
-            .filter(|it| held.contains(&it.setting))
-            .for_each(|it| it.applies = Timing::AfterDeployment);
+        let mut differences = changes(api, observed, current.is_some(), &record, &transition);
+        record.guards = transition.guards;
         if let Some(draft) = undeployed_changes(observed, &record, &mut differences) {
             record.imports = draft;
         }
@@ -81,23 +80,38 @@ impl Proposal {
             !tag.is_some_and(|tag| named.contains(&crate::tags::describe(tag, "").0))
         });
         differences.sort_by_key(|it| !it.opens_access);
+        differences.dedup();
         let template = template::write(api, &record, &observed.template);
+        let spared = transition.spared;
         let has_drift =
-            observed.drifts.values().any(|it| it["StackResourceDriftStatus"] != "IN_SYNC");
-        let owns_web_acl = |template: &Value| template["Resources"].get("WebAcl").is_some();
+            observed.drifts.keys().any(|id| observed.has_drifted(id) && !spared.contains(id));
+        let has_web_acl = template["Resources"].get("WebAcl").is_some()
+            || spared.iter().any(|id| id == "Association");
+        let has_unused_plan = observed.plan_use.values().any(|it| *it == PlanUse::Unused);
         Self {
             changes_stack: template != observed.template
                 || has_drift
                 || observed.has_other_credential,
             deploys: current.is_none(),
-            keeps_guards: record.guards != api.guards,
-            stage_change: stage_change(observed, current.is_some() && rolling_out.is_none()),
-            removes_web_acl: observed.web_acl.is_some() && !owns_web_acl(&template),
+            is_final: record.guards == api.guards
+                && spared.is_empty()
+                && record.former_portals.is_empty()
+                && !(is_renamed || has_unused_plan),
+            stage_change: stage_change(observed, is_live),
+            removes_web_acl: observed.web_acl.is_some() && !has_web_acl,
+            is_closing: transition.is_closing,
+            refusal: transition.refusal,
+            spared,
             differences,
             template,
             rolling_out,
             record,
         }
+    }
+
+    /// The portals that the API has to leave, each with the stage that it shows.
+    pub fn former_portals(&self) -> &BTreeSet<(String, String)> {
+        &self.record.former_portals
     }
 
     /// The logical ID of the deployment with the file's content. It is also an output of the stack.
@@ -139,42 +153,88 @@ fn next_record(
     };
     let is_intact = |pool: &&str| {
         let id = format!("Pool{}", pool.rsplit('-').next().unwrap_or_default());
-        let mut own = observed.drifts.iter().filter(|(name, _)| name.starts_with(&id));
-        own.all(|(_, drift)| drift["StackResourceDriftStatus"] == "IN_SYNC")
+        !observed.drifts.keys().any(|name| name.starts_with(&id) && observed.has_drifted(name))
     };
-    // Without a new deployment, the earlier one stays for `turnpike rollback`, unless its pool is gone.
+    let is_loosened = !guarded_by_hand(observed).is_empty()
+        || api.guards.looser_than(&before.guards).iter().any(|it| !it.ends_with(".rate"));
+    let is_exposed = |id| {
+        let earlier = observed.parts_of(id).filter(|_| is_loosened).map(DeployedSettings::of_parts);
+        earlier.is_some_and(|it| it.is_weaker_than(&DeployedSettings::of_file(api)))
+    };
+    // Without a new deployment, the earlier one stays for `turnpike rollback`, unless its pool or the
+    // guards that it has relied on are gone.
     let stays = |it: &&Generation| match observed.id_of(&it.logical_id()) {
         Some(_) if is_renamed || **it == first => false,
         id @ Some(_) => {
-            serving.contains(&id) || (current.is_some() && called(id).iter().all(is_intact))
+            serving.contains(&id)
+                || (current.is_some() && called(id).iter().all(is_intact) && !is_exposed(id))
         }
         None => false,
     };
     let earlier: Vec<_> = before.deployments.iter().filter(stays).cloned().collect();
     let ids = earlier.iter().map(|it| observed.id_of(&it.logical_id())).chain(serving);
     let needed: Vec<_> = ids.flat_map(called).collect();
-    let kept = before
-        .pools
-        .iter()
-        .filter(|it| needed.contains(&it.name.as_str()) && !api.pools.contains(it));
-    let is_used = |name: &str| observed.plan_use.get(name) != Some(&PlanUse::Unused);
-    let former = observed
-        .plans()
-        .filter(|(name, _)| is_used(name))
-        .map(|(name, _)| (name.to_owned(), false));
-    let mut plans: BTreeMap<_, _> = former.collect();
+    let is_kept = |name| needed.contains(&name) || (current.is_some() && is_intact(&name));
+    let kept =
+        before.pools.iter().filter(|it| is_kept(it.name.as_str()) && !api.pools.contains(it));
+    let mut plans: BTreeMap<_, _> =
+        observed.plans().map(|(name, _)| (name.to_owned(), false)).collect();
     plans.extend(api.plans.keys().map(|name| (name.clone(), true)));
+    let (stage, portal) =
+        (api.file.stage().to_owned(), api.file.portal().map(|it| it.name().to_owned()));
+    let mut former_portals = observed.portals();
+    former_portals.retain(|it| (Some(&it.0), &it.1) != (portal.as_ref(), &stage));
     ApplyRecord {
         name: api.file.base_name.clone(),
         environment: api.file.label.clone(),
-        stage: api.file.stage().to_owned(),
         imports,
         deployments: [first].into_iter().chain(earlier).collect(),
         pools: api.pools.iter().chain(kept).cloned().collect(),
         guards: api.guards.clone(),
         plans,
-        portal: api.file.portal().map(|portal| portal.name().to_owned()),
+        former_stage: observed.stage().filter(|_| is_renamed).map(str::to_owned),
+        stage,
+        portal,
+        former_portals,
     }
+}
+
+/// The changes that lead to the file's own settings, whose record this is.
+fn changes(
+    api: &WantedApi,
+    observed: &Observed,
+    is_current: bool,
+    record: &ApplyRecord,
+    transition: &Transition,
+) -> Vec<SettingDifference> {
+    let mut all = deployment_changes(api, observed, is_current, record);
+    if record.former_stage.is_some() {
+        all.iter_mut().for_each(|it| it.applies = Timing::AtOnce);
+    }
+    let template = template::write(api, record, &observed.template);
+    let held = api.guards.looser_than(&transition.guards);
+    all.extend(resource_differences::changes(observed, &template, record).into_iter().map(
+        |mut it| {
+            if held.contains(&it.setting)
+                || (!transition.spared.is_empty() && is_guard(&it.setting))
+            {
+                it.applies = Timing::AfterDeployment;
+            }
+            it
+        },
+    ));
+    if observed.has_other_credential && all.iter().all(|it| it.setting != "backend-credential") {
+        let [before, after] = ["****", "another value"].map(|it| Some(it.to_owned()));
+        all.push(SettingDifference::new("backend-credential", before, after));
+    }
+    let unused = observed
+        .plan_use
+        .iter()
+        .filter(|(name, it)| **it == PlanUse::Unused && !observed.serves_plan(name));
+    all.extend(unused.map(|(name, _)| {
+        SettingDifference::new(format!("plans.{name}"), Some("unused".to_owned()), None)
+    }));
+    all
 }
 
 /// The changes that a new deployment makes, or the end of a rollout that the file no longer wants.
@@ -219,18 +279,6 @@ fn deployment_changes(
     found
 }
 
-/// Keeps the guards that the deployments which still serve rely on.
-fn keep_guards(api: &WantedApi, observed: &Observed, record: &mut ApplyRecord, is_renamed: bool) {
-    let wanted = DeployedSettings::of_file(api);
-    let serving = [&observed.base, &observed.canary].map(|id| observed.parts_of(id.as_deref()));
-    let serving: Vec<_> = serving.into_iter().flatten().map(DeployedSettings::of_parts).collect();
-    if (is_renamed && !serving.is_empty()) || serving.iter().any(|it| it.is_weaker_than(&wanted)) {
-        let is_strict = serving.iter().any(|it| wanted.is_weaker_than(it));
-        let routes: Vec<_> = api.routes.keys().map(ToString::to_string).collect();
-        record.guards = api.guards.keeping(&observed.record.guards, is_strict, &routes);
-    }
-}
-
 /// Adds the changes that were made by hand and are not deployed. If there are any, the document has to
 /// be imported again, and the number of that import is returned.
 fn undeployed_changes(
@@ -260,9 +308,7 @@ fn undeployed_changes(
 /// Turns automatic deployments off, which would serve the import before the guards are ready, and ends
 /// a rollout if the stage's own deployment `is_wanted`.
 fn stage_change(observed: &Observed, is_wanted: bool) -> Option<Value> {
-    let stage = text(&observed.drifts.get("Stage")?["ActualProperties"]);
-    let is_automatic =
-        serde_json::from_str::<Value>(stage).is_ok_and(|it| it["AutoDeploy"] == true);
+    let is_automatic = observed.actual("Stage")["AutoDeploy"] == true;
     match observed.canary.is_some() && is_wanted {
         true => Some(json!({"autoDeploy": false, "deploymentId": observed.base})),
         false => is_automatic.then(|| json!({"autoDeploy": false})),

@@ -1,6 +1,6 @@
 //! What a template records in its `Metadata` for the next apply.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -29,6 +29,10 @@ pub(crate) struct ApplyRecord {
     pub(crate) plans: BTreeMap<String, bool>,
     /// The name of the portal that shows the API.
     pub(crate) portal: Option<String>,
+    /// The portals that may still show the API, each with the stage that it shows.
+    pub(crate) former_portals: BTreeSet<(String, String)>,
+    /// The stage that serves until the update which renames it ends.
+    pub(crate) former_stage: Option<String>,
 }
 
 /// A deployment that a stack has created.

@@ -3,7 +3,7 @@
 use serde_json::{Map, Value};
 
 use crate::difference::{SettingDifference, SettingValues, words};
-use crate::guards::StageGuards;
+use crate::guards::{StageGuards, is_guard};
 use crate::observed::Observed;
 use crate::pools::digest;
 use crate::record::{ApplyRecord, plan_id};
@@ -31,8 +31,7 @@ pub(crate) fn changes(
             continue;
         }
         let drift = &observed.drifts[id];
-        let found: Value =
-            serde_json::from_str(text(&drift["ActualProperties"])).unwrap_or_default();
+        let found = observed.actual(id);
         for difference in items(&drift["PropertyDifferences"]) {
             let name = text(&difference["PropertyPath"]).split('/').nth(1).unwrap_or_default();
             let mut alone = applied.clone();
@@ -55,8 +54,12 @@ pub(crate) fn changes(
         let setting = &difference.setting;
         difference.changed_by_hand = actual.get(setting) != as_applied.get(setting);
         let returns = setting.strip_prefix("plans.").and_then(|name| before.plans.get(name));
-        difference.opens_access =
-            looser.contains(setting) || (returns.is_some() && difference.before.is_none());
+        // A rate that was set by hand may be lower than the file's.
+        let was_guarded =
+            difference.changed_by_hand && is_guard(setting) && difference.before.is_some();
+        difference.opens_access = looser.contains(setting)
+            || was_guarded
+            || (returns.is_some() && difference.before.is_none());
     }
     let own = wanted.get("WebAcl").map(|it| text(&it["Name"]));
     if let Some(other) = observed.web_acl.as_ref().filter(|_| !is_guarded) {
@@ -165,6 +168,8 @@ fn setting_of(id: &str, declared: &Value, record: &ApplyRecord) -> Option<String
 fn deletion(id: &str, declared: &Value) -> Option<SettingDifference> {
     let is_unnamed = ["Api", "WebAcl", "Credential"].contains(&id) || id.starts_with("Pool");
     let setting = setting_of(id, declared, &ApplyRecord::default()).filter(|_| is_unnamed)?;
+    // A pool has three resources, and its listener has no name.
+    let setting = if id.starts_with("Pool") { "backend pool".to_owned() } else { setting };
     Some(SettingDifference::new(setting, Some("deleted".into()), Some("created again".into())))
 }
 
@@ -191,7 +196,7 @@ fn modification(
     });
     let before =
         if before == after { before.map(|it| it + " with other settings") } else { before };
-    let is_guard = ["web ACL", "allow", "deny"].contains(&setting.as_str());
+    let is_guard = is_guard(&setting);
     let loses_check = ["DisableExecuteApiEndpoint", "MutualTlsAuthentication"]
         .iter()
         .any(|it| path.starts_with(it));

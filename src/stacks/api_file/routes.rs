@@ -66,7 +66,7 @@ impl<'a> RouteLayer<'a> {
         let backend = Destination::new(&name, settings.backend.as_ref().ok_or_else(missing)?);
         let usual = match &settings.auth {
             Some(auth) => RouteAccess::new(auth, &RouteAccess::default()),
-            None => Ok(RouteAccess { needs_key: !settings.plans.is_empty(), ..Default::default() }),
+            None => Ok(RouteAccess { needs_key: file.has_plans, ..Default::default() }),
         };
         let usual = usual.map_err(|why| file.error(&["auth"], why))?;
         let mut layers = vec![Self {
@@ -106,6 +106,24 @@ impl<'a> RouteLayer<'a> {
     /// Whether the layer's settings apply to a route.
     pub(crate) fn covers(&self, route: &RoutePattern) -> bool {
         self.pattern.is_none_or(|pattern| pattern.covers(route))
+    }
+
+    /// The layer whose `auth` a route gets, with that value.
+    pub(crate) fn deciding<'b>(
+        layers: &'b [Self],
+        route: &RoutePattern,
+    ) -> Option<(&'b Self, &'b RouteAccess)> {
+        let own = layers.iter().filter(|layer| layer.covers(route));
+        own.filter_map(|layer| Some((layer, layer.access.as_ref()?))).reduce(|before, next| {
+            let is_meant = next.0.pattern.is_none_or(|it| it.includes(route));
+            if is_meant || !next.1.admits_more_than(before.1) { next } else { before }
+        })
+    }
+
+    /// Whether the layers have a route validated, if they say so.
+    pub(crate) fn validates(layers: &[Self], route: &RoutePattern) -> Option<bool> {
+        let mut own = layers.iter().rev().filter(|layer| layer.covers(route));
+        own.find_map(|layer| Some(layer.settings?.validate.as_ref()?.0))
     }
 }
 
@@ -181,12 +199,15 @@ impl RouteAccess {
 impl RouteBehavior {
     /// Combines the layers that cover a route. `base` is the document's base path, and `path`
     /// follows it in the integration's URI.
-    pub(crate) fn new(layers: &[&RouteLayer<'_>], base: &str, path: &str) -> Self {
-        let mut route = Self::default();
-        for layer in layers {
-            if let Some(access) = &layer.access {
-                route.access = access.clone();
-            }
+    pub(crate) fn new(
+        layers: &[RouteLayer<'_>],
+        pattern: &RoutePattern,
+        base: &str,
+        path: &str,
+    ) -> Self {
+        let access = RouteLayer::deciding(layers, pattern).map(|(_, access)| access.clone());
+        let mut route = Self { access: access.unwrap_or_default(), ..Self::default() };
+        for layer in layers.iter().filter(|layer| layer.covers(pattern)) {
             if let Some(Destination { origin, path: own, .. }) = &layer.destination {
                 route.uri = format!("{origin}{}{path}", own.as_deref().unwrap_or(base));
             }

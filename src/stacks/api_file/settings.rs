@@ -9,9 +9,10 @@ use serde_json::{Map, Value, json};
 use crate::forms::{AnyForm, Section, Several};
 use crate::values::{
     AddressRate, BackendUrl, Count, Flag, HeaderName, HeaderValue, HostName, Issuer, Line,
-    MappedHeader, Mebibytes, Method, Name, Network, Origin, PlanName, Quota, Rate, RouteKey, Scope,
-    Seconds, StageName, flag,
+    LogFormat, MappedHeader, Mebibytes, Method, Name, Network, Origin, PlanName, PortalName, Quota,
+    Rate, RouteKey, Scope, Seconds, StageName, flag,
 };
+use turnpike_model::text::is_alphanumeric_or;
 
 /// Declares mappings of the file, which reject unknown keys, and words that a setting can be.
 macro_rules! sections {
@@ -203,7 +204,7 @@ sections! {
     /// The access log.
     pub(crate) struct Logs {
         /// One line with $context variables, including $context.requestId. The default is JSON.
-        pub(crate) format: Option<Line>,
+        pub(crate) format: Option<LogFormat>,
     }
 
     /// The settings of a route, and of the more specific routes that it covers.
@@ -212,6 +213,8 @@ sections! {
         pub(crate) auth: Option<AnyForm<Auth>>,
         /// The route's own service.
         pub(crate) backend: Option<AnyForm<Backend>>,
+        /// Whether the route's requests are validated against the document.
+        pub(crate) validate: Option<Flag>,
         /// Further headers to set or to remove.
         #[serde(default)]
         pub(crate) headers: AnyForm<Headers>,
@@ -264,7 +267,7 @@ sections! {
     /// A developer portal.
     pub struct Portal {
         /// The portal's name. Several APIs can share a portal.
-        pub(crate) name: Line,
+        pub(crate) name: PortalName,
         /// The plans to which customers can subscribe, by name.
         #[serde(default)]
         pub(crate) offers: BTreeMap<PlanName, AnyForm<Offer>>,
@@ -283,7 +286,7 @@ sections! {
     #[derive(Copy)]
     pub(crate) enum BackendHost { Public, Own }
 
-    #[derive(Copy)]
+    #[derive(Copy, PartialEq)]
     pub(crate) enum KeySource { XApiKey, Bearer, Basic }
 
     #[derive(Copy, Default, PartialEq, serde::Serialize)]
@@ -330,7 +333,7 @@ forms! {
     Cache = "a duration", "ttl": Seconds;
     RouteSettings = "settings such as {auth: none}";
     Domain = "a host name", "name": HostName;
-    Portal = "a name", "name": Line;
+    Portal = "a name", "name": PortalName;
     Offer = "settings such as {price: $49 per month}";
 }
 
@@ -389,6 +392,23 @@ impl Section for Auth {
         let word = json!({"enum": ["key", "none", "jwt", "both"]});
         let item = json!({"anyOf": [word, generator.subschema_for::<Self>()]});
         Some(json_schema!({"anyOf": [word, {"type": "array", "items": item, "minItems": 1}]}))
+    }
+}
+
+impl Source {
+    /// The errors quote nothing, because the secret itself may have been written here.
+    pub(crate) fn check(&self) -> Result<(), &'static str> {
+        match (&self.env, &self.file) {
+            (Some(name), None) if is_alphanumeric_or(name, "_") => Ok(()),
+            (Some(_), None) => {
+                Err("env must be the name of a variable, without $ and not its value")
+            }
+            (None, Some(path)) if !path.contains(char::is_control) && !path.contains("-----") => {
+                Ok(())
+            }
+            (None, Some(_)) => Err("expected the path of a file, not its content"),
+            _ => Err("expected either env or file"),
+        }
     }
 }
 

@@ -11,7 +11,7 @@ use crate::record::{ApplyRecord, METADATA_KEY, plan_id};
 use crate::tags::PlanLimits;
 use crate::wanted::{CertificateChain, WantedApi};
 use turnpike_model::http::KEY_FROM_HEADER;
-use turnpike_model::json::{children, members, without_nulls};
+use turnpike_model::json::{children, items, members, without_nulls};
 
 /// The parameter with the value of the backend's credential.
 pub const CREDENTIAL_PARAMETER: &str = "BackendCredential";
@@ -47,6 +47,10 @@ pub(crate) fn write(api: &WantedApi, record: &ApplyRecord, previous: &Value) -> 
     writer.add_stage_users(has_web_acl);
     writer.add_plans(previous);
     writer.add_deployments();
+    if record.former_stage.is_some() {
+        // The domain name must not lead to the new stage before that has a deployment.
+        writer.add_mapping();
+    }
     let outputs = api.plans.keys().map(|name| plan_id(name));
     let outputs = outputs.chain(record.deployments.first().map(|it| it.logical_id()));
     let outputs =
@@ -195,9 +199,8 @@ impl TemplateWriter<'_> {
             self.add("Association", "AWS::WAFv2::WebACLAssociation", properties)["UpdateReplacePolicy"] =
                 "Retain".into();
         }
-        if self.api.file.domain().is_some() {
-            let properties = json!({"ApiId": {"Ref": "Api"}, "DomainName": {"Ref": "Domain"}, "Stage": {"Ref": "Stage"}});
-            self.add_last("Mapping", "AWS::ApiGatewayV2::ApiMapping", properties);
+        if self.record.former_stage.is_none() {
+            self.add_mapping();
         }
         if self.api.file.credential().is_some() {
             let properties =
@@ -208,11 +211,25 @@ impl TemplateWriter<'_> {
         }
     }
 
+    fn add_mapping(&mut self) {
+        if self.api.file.domain().is_some() {
+            let properties = json!({"ApiId": {"Ref": "Api"}, "DomainName": {"Ref": "Domain"}, "Stage": {"Ref": "Stage"}});
+            let mapping = self.add_last("Mapping", "AWS::ApiGatewayV2::ApiMapping", properties);
+            mapping["ExactProperties"] = json!(["ApiMappingKey"]);
+        }
+    }
+
     fn add_plans(&mut self, previous: &Value) {
         for name in self.record.plans.keys() {
             let id = plan_id(name);
             let properties = match self.api.plans.get(name) {
-                Some(limits) => plan(&format!("{}-{name}", self.name), limits),
+                Some(limits) => {
+                    // A plan that had the former stage keeps it. Another must not gain it.
+                    let had_stage =
+                        !items(&previous["Resources"][&id]["Properties"]["ApiStages"]).is_empty();
+                    let former = self.record.former_stage.as_deref().filter(|_| had_stage);
+                    plan(&format!("{}-{name}", self.name), limits, former)
+                }
                 // The plan no longer has the stage, and stays for its keys and their usage.
                 None => {
                     let mut former = previous["Resources"][&id]["Properties"].clone();
@@ -240,12 +257,14 @@ impl TemplateWriter<'_> {
     }
 }
 
-fn plan(name: &str, PlanLimits { quota, rate, tags }: &PlanLimits) -> Value {
+fn plan(name: &str, PlanLimits { quota, rate, tags }: &PlanLimits, former: Option<&str>) -> Value {
+    let stages = [json!({"Ref": "Stage"})].into_iter().chain(former.map(Value::from));
+    let stages = stages.map(|stage| json!({"ApiId": {"Ref": "Api"}, "Stage": stage}));
     let tags: Vec<_> =
         tags.iter().map(|(key, value)| json!({"Key": key, "Value": value})).collect();
     json!({
         "UsagePlanName": name,
-        "ApiStages": [{"ApiId": {"Ref": "Api"}, "Stage": {"Ref": "Stage"}}],
+        "ApiStages": stages.collect::<Value>(),
         "Quota": quota.map(|(limit, period)| json!({"Limit": limit, "Period": period, "Offset": 0})),
         "Throttle": rate.map(|it| json!({"RateLimit": it.per_second(), "BurstLimit": it.burst})),
         "Tags": Some(tags).filter(|it| !it.is_empty()),

@@ -10,7 +10,7 @@ use crate::guards::StageGuards;
 use crate::route_differences::DeployedSettings;
 use crate::{ApiFile, FileError, Observed, Proposal, WantedApi, schema};
 
-const DOCUMENT: &str = r#"{"openapi": "3.0.3", "paths": {"/admin/{user}": {"get": {}}}}"#;
+const DOCUMENT: &str = r#"{"openapi": "3.0.3", "paths": {"/admin/{user}": {"get": {}}, "/files/{name}.txt": {"get": {}}}}"#;
 const START: &str = "name: shop\nbackend: http://localhost:8000\n";
 const EVERYTHING: &str = include_str!("tests/everything.yaml");
 
@@ -98,6 +98,40 @@ fn an_environment_merges_entries_and_replaces_other_settings() {
 }
 
 #[test]
+fn a_route_is_open_only_if_the_file_says_so() {
+    for (settings, route, needs_key) in [
+        ("auth: key\nroutes: {'/a/{id}': {auth: none}, /a/all: {}}", "ANY /a/all", true),
+        ("auth: key\nroutes: {'/a/{id}': {auth: none}, 'GET /a/{b}': {}}", "GET /a/{b}", false),
+        ("auth: key\nroutes: {'/a/{id+}': {auth: none}, /a/all: {}}", "ANY /a/all", false),
+        ("routes: {'/a/{id}': {auth: key}, /a/all: {}}", "ANY /a/all", true),
+        ("routes: {'POST /{all+}': {auth: key}, /a: {auth: none}}", "ANY /a", false),
+        ("plans: {a: {}}\nenvironments: {b: {plans: {a: off}}}", "ANY /", true),
+        ("plans: {a: {}}\nenvironments: {b: {plans: off}}", "ANY /", true),
+    ] {
+        let label = settings.contains("environments").then_some("b");
+        let api = wanted(format!("{START}{settings}").as_bytes(), label).expect(settings);
+        let found = api.routes.iter().find(|(it, _)| it.to_string() == route);
+        assert_eq!(found.map(|(_, it)| it.access.needs_key), Some(needs_key), "{settings}");
+    }
+}
+
+#[test]
+fn a_check_finds_what_the_import_would_reject() {
+    let body =
+        r##"{"content": {"application/json": {"schema": {"$ref": "#/components/schemas/A"}}}}"##;
+    let broken =
+        DOCUMENT.replacen(r#""get": {}"#, &format!(r#""put": {{"requestBody": {body}}}"#), 1);
+    let errors = [DOCUMENT, &broken].map(|document| {
+        let file = ApiFile::parse(EVERYTHING.replace("validate: off", "").as_bytes())?;
+        WantedApi::new(file.select(None)?, Some(document.as_bytes()))?.check_document()
+    });
+    assert!(
+        errors[0].is_ok() && format!("{:?}", errors[1]).contains("model identifier"),
+        "{errors:?}"
+    );
+}
+
+#[test]
 fn a_setting_that_may_surprise_gets_a_warning() {
     for (settings, expected) in [
         ("routes: {'/a/{rest+}': {auth: key}}", Some("/a itself stays less protected")),
@@ -106,6 +140,9 @@ fn a_setting_that_may_surprise_gets_a_warning() {
         ("auth: none\nplans: {a: {}}", Some("no route requires a key")),
         ("backend-credential: {env: A}", Some("anyone can use it")),
         ("routes: {/a: {backend: ['https://a']}}", Some("are not verified")),
+        ("openapi: a\nroutes: {/v1/admin: {auth: key}}", Some("protects none of the document's")),
+        ("openapi: a\nroutes: {'/admin/{id}': {auth: key}}", None),
+        ("openapi: a\nauth: key\nroutes: {'/files/{a}': {auth: none}}", Some("/files/{name}.txt")),
     ] {
         let warnings = with(settings).warnings.join("\n");
         assert!(

@@ -11,6 +11,7 @@ use serde::{Deserialize, Deserializer, de};
 use serde_json::Value;
 
 use crate::pattern::RoutePattern;
+use crate::variables;
 use turnpike_mapping::http_parameters::{Direction, is_reserved, parse_value};
 use turnpike_model::duration;
 use turnpike_model::http::DEFAULT;
@@ -67,7 +68,7 @@ values! {
     /// The name of a plan.
     PlanName(String) = |text| word(text, MAX_NAME), {"type": "string"};
     /// The name of a stage.
-    StageName(String) = stage, {"type": "string", "examples": ["live", "$default"]};
+    StageName(String) = stage, {"type": ["string", "integer"], "examples": ["live", "$default"]};
     /// Yes or no.
     Flag(bool) = flag, {"anyOf": [{"type": "boolean"}, {"enum": ["on", "off", "yes", "no"]}]};
     /// A positive whole number.
@@ -102,6 +103,10 @@ values! {
     MappedHeader(String) = mapped_header, {"type": "string"};
     /// The value of a mapping.
     HeaderValue(String) = header_value, {"type": ["string", "number", "boolean"]};
+    /// The format of an access log.
+    LogFormat(String) = log_format, {"type": "string"};
+    /// The name of a portal.
+    PortalName(String) = portal_name, {"type": "string"};
     /// A key of `routes`.
     RouteKey(RoutePattern) = RoutePattern::parse, {"type": "string"};
 }
@@ -293,5 +298,15 @@ fn header_value(text: &str) -> Result<String, String> {
         && !text.contains("stageVariables.");
     let expected = "text with variables such as $context.requestId; for a secret or a variable of \
                     the environment, use backend-credential";
+    variables::check(text)?;
     require(is_valid, text, expected)
+}
+
+fn log_format(text: &str) -> Result<String, String> {
+    variables::check(text)?;
+    require(text.contains("$context.requestId"), text, "a format that includes $context.requestId")
+}
+
+fn portal_name(text: &str) -> Result<String, String> {
+    require((3..=255).contains(&text.chars().count()), text, "a name of 3 to 255 characters")
 }

@@ -1,6 +1,6 @@
 //! The API that a file describes, with the checks that need more than one setting.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
@@ -11,11 +11,13 @@ use crate::guards::{AttackRules, StageGuards, TokenRate, attack_rules};
 use crate::pattern::RoutePattern;
 use crate::pools::{FilePool, digest};
 use crate::routes::{RouteBehavior, RouteLayer, Routes};
-use crate::settings::{AttackAction, Portal, Source};
+use crate::settings::{AttackAction, KeySource, Portal, Source};
 use crate::tags::{self, PlanLimits};
 use crate::values::{Count, Flag, Network, Rate, suggestion};
+use crate::warnings;
 use crate::yaml::FileError;
 use turnpike_apigateway::openapi::extensions::CORS;
+use turnpike_apigateway::openapi::problems_of_http_api;
 use turnpike_model::rest::Strings;
 use turnpike_model::spelling::likely;
 
@@ -62,20 +64,28 @@ impl WantedApi {
     pub fn new(file: Environment, document: Option<&[u8]>) -> Result<Self, FileError> {
         check(&file)?;
         let (name, settings) = (file.name(), &file.settings);
-        let validates = document.is_some() && settings.validate != Some(Flag(false));
-        let read = document.map(|bytes| ApiDocument::read(bytes, &name, validates));
+        let layers = RouteLayer::all(&file)?;
+        let by_default = settings.validate != Some(Flag(false));
+        let of_some = settings.routes.values().any(|route| route.validate == Some(Flag(true)));
+        let validates = document.is_some() && (by_default || of_some);
+        let chosen =
+            |route: &RoutePattern| RouteLayer::validates(&layers, route).unwrap_or(by_default);
+        let read =
+            document.map(|bytes| ApiDocument::read(bytes, &name, validates.then_some(chosen)));
         let read = read.transpose().map_err(|why| file.error(&["openapi"], why))?;
         let mut document = read.unwrap_or_else(|| ApiDocument::empty(&name));
-        let layers = RouteLayer::all(&file)?;
         let (mut routes, mut guards) = (Routes::new(), guards(&file)?);
         for (pattern, base, path) in published(&file, &document, &layers)? {
-            let own: Vec<_> = layers.iter().filter(|layer| layer.covers(&pattern)).collect();
-            for layer in own.iter().filter_map(|it| Some((it.key, it.settings?))) {
+            check_access(&file, &layers, &pattern)?;
+            let own = layers.iter().filter(|layer| layer.covers(&pattern));
+            for layer in own.filter_map(|it| Some((it.key, it.settings?))) {
                 let rate = token_rate(&file, &["routes", layer.0], &layer.1.rate, &layer.1.burst)?;
                 guards.route_rates.extend(rate.map(|rate| (pattern.to_string(), rate)));
             }
-            routes.insert(pattern, RouteBehavior::new(&own, &base, &path));
+            let route = RouteBehavior::new(&layers, &pattern, &base, &path);
+            routes.insert(pattern, route);
         }
+        let warnings = warnings::all(&file, &document, &routes, &layers);
         let mut pools: Vec<_> =
             layers.iter().filter_map(|it| it.destination.clone()?.pool).collect();
         pools.sort_by(|one, other| one.name.cmp(&other.name));
@@ -91,8 +101,7 @@ impl WantedApi {
             digest: digest(&json!([document, api_tags]), 32),
             stage_tags: tags::of_stage(&file)?,
             plans: plans(&file, has_keys)?,
-            warnings: warnings(&file, &routes, &layers),
-            usual: RouteBehavior::new(&[&layers[0]], &base, "/"),
+            usual: RouteBehavior::new(&layers[..1], &RoutePattern::of_key("ANY /"), &base, "/"),
             certificate: None,
             file,
             routes,
@@ -101,7 +110,16 @@ impl WantedApi {
             pools,
             guards,
             repairs,
+            warnings,
         })
+    }
+
+    /// Finds the faults of the document that an apply would leave to the cluster.
+    pub fn check_document(&self) -> Result<(), FileError> {
+        match problems_of_http_api(&self.document.to_string(), &self.api_tags) {
+            problems if problems.is_empty() => Ok(()),
+            problems => Err(self.file.error(&["openapi"], problems.join("; "))),
+        }
     }
 
     /// The file's settings.
@@ -164,30 +182,60 @@ impl Environment {
 /// Rejects the settings that contradict each other, or that would have no effect.
 fn check(file: &Environment) -> Result<(), FileError> {
     let settings = &file.settings;
-    if settings.validate == Some(Flag(true)) && settings.openapi.is_none() {
+    let mut validations =
+        settings.routes.values().map(|it| &it.validate).chain([&settings.validate]);
+    if validations.any(|it| *it == Some(Flag(true))) && settings.openapi.is_none() {
         return Err(file.error(&["validate"], "validation needs a document; add the key openapi"));
     }
     if settings.plans.len() > MAX_PLANS {
         return Err(file.error(&["plans"], format!("an API can have at most {MAX_PLANS} plans")));
     }
-    let has_one = |source: &Source| source.env.is_some() != source.file.is_some();
-    if file.credential().is_some_and(|(source, _)| !has_one(&source)) {
-        return Err(file.error(&["backend-credential"], "expected either env or file"));
-    }
-    let format = settings.logs.as_ref().and_then(|logs| logs.format.as_ref());
-    if format.is_some_and(|it| !it.0.contains("$context.requestId")) {
-        return Err(file.error(&["logs", "format"], "the format must include $context.requestId"));
+    if let Some((source, _)) = file.credential() {
+        source.check().map_err(|why| file.error(&["backend-credential"], why))?;
     }
     let Some(domain) = &settings.domain else { return Ok(()) };
     let problem = match file.certificate() {
         _ if domain.certificate.is_some() != domain.key.is_some() => "set both certificate and key",
         Some(_) if domain.tls == Some(Flag(false)) => "remove the certificate, or `tls: false`",
-        Some((certificate, key)) if !has_one(certificate) || !has_one(key) => {
-            "the certificate and the key each need either env or file"
+        Some((certificate, key)) => {
+            certificate.check().map_err(|why| file.error(&["domain", "certificate"], why))?;
+            return key.check().map_err(|why| file.error(&["domain", "key"], why));
         }
-        _ => return Ok(()),
+        None => return Ok(()),
     };
     Err(file.error(&["domain"], problem))
+}
+
+/// Rejects a route that no caller could use, or that would take requests past another route's `auth`.
+fn check_access(
+    file: &Environment,
+    layers: &[RouteLayer<'_>],
+    route: &RoutePattern,
+) -> Result<(), FileError> {
+    let Some((deciding, access)) = RouteLayer::deciding(layers, route) else { return Ok(()) };
+    let sources = Several::of(&file.settings.key_sources);
+    let lacks_header = !sources.is_empty() && !sources.contains(&KeySource::XApiKey);
+    if access.needs_key && access.issuer.is_some() && lacks_header {
+        let problem = "add x-api-key, because a token takes the Authorization header";
+        return Err(file.error(&["key-sources"], problem));
+    }
+    let is_bypassed = |pattern: &RoutePattern| {
+        let between = deciding.pattern.map(RoutePattern::precedence)..Some(route.precedence());
+        let rank = Some(pattern.precedence());
+        pattern.overlaps(route) && rank != between.start && between.contains(&rank)
+    };
+    let stricter = layers
+        .iter()
+        .filter(|it| it.access.as_ref().is_some_and(|own| access.admits_more_than(own)));
+    match stricter.filter(|it| !it.covers(route)).find(|it| it.pattern.is_some_and(is_bypassed)) {
+        Some(layer) => {
+            let problem = format!(
+                "the route {route} takes some of these requests without this auth; give it its own auth"
+            );
+            Err(file.error(&["routes", layer.key], problem))
+        }
+        None => Ok(()),
+    }
 }
 
 /// The API's routes, each with the two parts of its backend's path.
@@ -293,48 +341,4 @@ fn plans(file: &Environment, has_keys: bool) -> Result<BTreeMap<String, PlanLimi
         }
         None => Ok(all),
     }
-}
-
-fn warnings(file: &Environment, routes: &Routes, layers: &[RouteLayer<'_>]) -> Vec<String> {
-    let settings = &file.settings;
-    let lacks_keys = routes.values().all(|route| !route.access.needs_key);
-    let is_open = settings.allow.is_none() && routes.values().any(|route| route.access.is_open());
-    let destinations = || layers.iter().filter_map(|layer| layer.destination.as_ref());
-    let origins: BTreeSet<_> = destinations().map(|it| &it.origin).collect();
-    let has_tls_pool = destinations().any(|it| it.pool.as_ref().is_some_and(|pool| pool.is_secure));
-    let has_credential = settings.backend_credential.is_some();
-    let no_keys = "this has no effect, because no route requires a key";
-    let all = [
-        (lacks_keys && !settings.plans.is_empty(), "plans", no_keys),
-        (lacks_keys && settings.key_sources.is_some(), "key-sources", no_keys),
-        (
-            has_credential && is_open,
-            "backend-credential",
-            "anyone can use it through an open route",
-        ),
-        (
-            has_credential && origins.len() > 1,
-            "backend-credential",
-            "the routes' own backends get it too",
-        ),
-        (has_tls_pool, "backend", "the certificates of a pool's targets are not verified"),
-    ];
-    let found = all.into_iter().filter(|(applies, ..)| *applies);
-    let found = found.map(|(_, key, problem)| file.error(&[key], problem));
-    let parents = layers.iter().filter_map(|layer| {
-        let parent = open_parent(layer, routes)?;
-        let problem = format!("{parent} itself stays less protected; add a route for it");
-        Some(file.error(&["routes", layer.key], problem))
-    });
-    found.chain(parents).map(|warning| warning.to_string()).collect()
-}
-
-/// The path above a route that protects all paths below it, if no key of `routes` has that path.
-fn open_parent<'a>(layer: &RouteLayer<'a>, routes: &Routes) -> Option<&'a str> {
-    let (pattern, access) = (layer.pattern?, layer.access.as_ref()?);
-    let (path, _) = pattern.path.rsplit_once('/').filter(|(_, last)| last.ends_with("+}"))?;
-    let parent = RoutePattern { verb: pattern.verb, path: path.to_owned() };
-    let covering = routes.iter().filter(|(it, _)| it.covers(&parent));
-    let (closest, route) = covering.max_by_key(|(it, _)| it.precedence())?;
-    (!closest.is_same(&parent) && route.access.admits_more_than(access)).then_some(path)
 }

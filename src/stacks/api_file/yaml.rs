@@ -1,6 +1,6 @@
 //! Reads YAML into a tree of strings, and remembers the line of each key and item.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::fmt;
 
 use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
@@ -24,19 +24,29 @@ pub(crate) type Path = Vec<String>;
 #[error("{0}")]
 pub struct FileError(pub(crate) String);
 
-/// The line of each key and item, counted from 1.
+/// How a file is written.
 #[derive(Clone, Default)]
-pub(crate) struct Lines(HashMap<Path, u64>);
+pub(crate) struct Lines {
+    /// The line of each key and item, counted from 1.
+    numbers: HashMap<Path, u64>,
+    /// The nulls that are spelled out.
+    nulls: HashSet<Path>,
+}
 
 impl Lines {
     /// Whether the file has a value at a path.
     pub(crate) fn has(&self, path: &[String]) -> bool {
-        self.0.contains_key(path)
+        self.numbers.contains_key(path)
+    }
+
+    /// Whether the value at a path is written as `null` or `~`, instead of being left out.
+    pub(crate) fn spells_null(&self, path: &[String]) -> bool {
+        self.nulls.contains(path)
     }
 
     /// An error about the value at a path. It names the line of the closest key that the file has.
     pub(crate) fn error(&self, path: &[String], problem: impl fmt::Display) -> FileError {
-        let line = (1..=path.len()).rev().find_map(|end| self.0.get(&path[..end]));
+        let line = (1..=path.len()).rev().find_map(|end| self.numbers.get(&path[..end]));
         let keys = path.iter().filter(|key| key.parse::<usize>().is_err());
         let name = keys.map(|key| format!("{key:.100}")).collect::<Vec<_>>().join(".");
         FileError(match line {
@@ -106,9 +116,17 @@ fn convert(
     path: &mut Path,
     lines: &mut Lines,
 ) -> Result<Value, FileError> {
+    let span = node.defined.span();
+    let start = span.byte_offset().unwrap_or_default() as usize;
+    let end = start + span.byte_len().unwrap_or_default() as usize;
+    let written = text.get(start..end).unwrap_or_default();
+    if matches!(node.value, Node::Null) && (written == "~" || written.eq_ignore_ascii_case("null"))
+    {
+        lines.nulls.insert(path.clone());
+    }
     let mut below = |key: String, line: u64, node| {
         path.push(key);
-        if let Some(first) = lines.0.insert(path.clone(), line) {
+        if let Some(first) = lines.numbers.insert(path.clone(), line) {
             return Err(lines.error(path, format!("the key is also on line {first}; remove one")));
         }
         let value = convert(node, text, path, lines);
@@ -118,12 +136,7 @@ fn convert(
     Ok(match node.value {
         Node::Null => Value::Null,
         Node::Text(text) => text.into(),
-        Node::Plain => {
-            let span = node.defined.span();
-            let start = span.byte_offset().unwrap_or_default() as usize;
-            let end = start + span.byte_len().unwrap_or_default() as usize;
-            text.get(start..end).unwrap_or_default().into()
-        }
+        Node::Plain => written.into(),
         Node::List(items) => {
             let items = items.into_iter().enumerate();
             let items = items.map(|(at, it)| below(at.to_string(), it.referenced.line(), it));

@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 
-from api_files import ELSEWHERE, QUICK, ApiFile, Calling
+from api_files import ELSEWHERE, QUICK, ApiFile, Calling, as_user
 from conftest import BINARY, eventually, free_port, replace
 from identities import statement, user
 from targets import Target, failing
@@ -74,6 +74,8 @@ def test_the_preview_starts_with_openings_and_counts_recent_requests(file):
         "  ~ plans.a.quota: 5/day → 6/day  (at once)",
         "  + rollout: steps=50 hold=1s interval=1s min-requests=10 max-slowdown=off"
         " max-outcome-shift=off  (at once)",
+        "note: until the rollout ends, the earlier deployment serves requests that the file rejects;"
+        " `turnpike canary promote` ends it at once",
     ]
 
 
@@ -119,6 +121,18 @@ def hand_changes(file, target):
         other = waf.create_web_acl(Name=f"other-{name}", **scope, **closed)["Summary"]
         waf.associate_web_acl(WebACLArn=other["ARN"], ResourceArn=file.stage_arn)
 
+    def move_mapping():
+        domain = {"DomainName": f"{name}.example.com"}
+        mapping = v2.get_api_mappings(**domain)["Items"][0]["ApiMappingId"]
+        v2.update_api_mapping(**api(), **domain, ApiMappingId=mapping, ApiMappingKey="v1")
+
+    def change_algorithm():
+        [found] = elb.describe_target_groups(Names=[group()])["TargetGroups"]
+        value = {"Key": "load_balancing.algorithm.type", "Value": "least_outstanding_requests"}
+        elb.modify_target_group_attributes(
+            TargetGroupArn=found["TargetGroupArn"], Attributes=[value]
+        )
+
     def delete_mapped(delete):
         v2.delete_domain_name(DomainName=f"{name}.example.com")
         delete()
@@ -157,6 +171,8 @@ def hand_changes(file, target):
         ("web ACL", associate_another),
         ("backend pool", lambda: node.command("backends", "add", group(), target.address)),
         ("backend pool", lambda: node.command("backends", "remove", group(), "--yes")),
+        ("backend pool", change_algorithm),
+        ("domain ApiMappingKey", move_mapping),
         ("domain", lambda: delete_mapped(lambda: None)),
         ("stage", lambda: delete_mapped(lambda: v2.delete_stage(**api(), StageName="live"))),
         ("API", lambda: delete_mapped(lambda: v2.delete_api(**api()))),
@@ -222,6 +238,8 @@ def test_no_apply_deletes_keys_or_usage(file, one):
     assert "kept the plan sold" in file.run("delete", "--yes").stdout
     assert ids() == {plans["sold"], plans["left"]} and report("left")
     assert file.call().status in (403, 404) and "no API" in file.run("delete", "--yes").stdout
+    file.apply()
+    assert one.command("keys", "create", "bob", "--plan", f"{file.name}-sold").returncode == 0
 
 
 def test_deletion_leaves_nothing_and_never_opens_the_api(file, one, targets):
@@ -354,12 +372,7 @@ def test_permissions_are_those_of_the_caller(file, one):
         (["cloudformation:*"], "apigateway:"),
     ]:
         with user(one.client("iam"), f"reader-{file.name}", statement(reads + more)) as key:
-            file.variables = {
-                "TURNPIKE_ROOT_ACCESS_KEY_ID": "",
-                "TURNPIKE_ROOT_SECRET_ACCESS_KEY": "",
-                "AWS_ACCESS_KEY_ID": key["key"],
-                "AWS_SECRET_ACCESS_KEY": key["secret"],
-            }
+            file.variables = as_user(key)
             assert list(file.differences()) == ["auth"]
             assert refusal in file.run("apply", "--yes", status=1).stderr
     assert file.call().status == 401

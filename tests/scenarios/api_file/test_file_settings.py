@@ -129,6 +129,10 @@ def test_a_document_gives_routes_validation_and_reference_pages(file, one, backe
 
     assert list(file.write(validate=False).differences()) == ["openapi"]
     assert file.apply() and post(b"{}").status == 200
+    file.write(routes=routes | {"POST /books": {"validate": True}}).apply()
+    assert post(b"{}").status == 400
+    file.write(validate=None, routes=routes | {"POST /books": {"validate": False}}).apply()
+    assert post(b"{}").status == 200
 
 
 def test_limits_attacks_the_cache_and_the_log(file, one):

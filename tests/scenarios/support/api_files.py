@@ -17,6 +17,16 @@ QUICK["max-outcome-shift"] = "off"
 ELSEWHERE = "192.0.2.0/24"
 
 
+def as_user(key):
+    """The variables with which a command uses a user's access key."""
+    return {
+        "TURNPIKE_ROOT_ACCESS_KEY_ID": "",
+        "TURNPIKE_ROOT_SECRET_ACCESS_KEY": "",
+        "AWS_ACCESS_KEY_ID": key["key"],
+        "AWS_SECRET_ACCESS_KEY": key["secret"],
+    }
+
+
 class ApiFile:
     """A file in its own directory, and the API that it describes on `node`."""
 
