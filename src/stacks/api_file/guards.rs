@@ -158,12 +158,25 @@ impl StageGuards {
             let new = self.attacks.as_ref().filter(|new| new.blocks).unwrap_or(old);
             kept.attacks = Some(AttackRules { blocks: true, except: &old.except & &new.except });
         }
-        kept.rate = TokenRate::lower(self.rate, before.rate);
-        for route in routes.iter().filter(|it| is_looser(&format!("routes.{it}.rate"))) {
-            let lower = TokenRate::lower(self.rate_of(route), before.rate_of(route));
-            kept.route_rates.extend(lower.map(|rate| (route.clone(), rate)));
-        }
+        kept.keep_rates(before, routes);
         kept
+    }
+
+    /// Lowers the default rate, and those of these routes, to the earlier ones.
+    pub(crate) fn keep_rates(&mut self, before: &Self, routes: &[String]) {
+        let has_own = |it: &&String| {
+            self.route_rates.contains_key(*it) || before.route_rates.contains_key(*it)
+        };
+        let lowered = routes.iter().filter(has_own).filter_map(|route| {
+            Some((route.clone(), TokenRate::lower(self.rate_of(route), before.rate_of(route))?))
+        });
+        let lowered: Vec<_> = lowered.collect();
+        self.rate = TokenRate::lower(self.rate, before.rate);
+        for (route, rate) in lowered {
+            if self.rate_of(&route) != Some(rate) {
+                self.route_rates.insert(route, rate);
+            }
+        }
     }
 
     /// The settings of the web ACL in the file's terms.

@@ -11,11 +11,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Value, json};
 
 use crate::difference::{SettingDifference, Timing};
-use crate::guards::is_guard;
 use crate::observed::{Observed, PlanUse, is_same};
 use crate::record::{ApplyRecord, Generation, plan_id};
 use crate::route_differences::{DeployedSettings, other_changes, pools_of};
-use crate::transition::{Transition, guarded_by_hand};
+use crate::transition::{Transition, is_exposed};
 use crate::wanted::WantedApi;
 use crate::{resource_differences, template};
 
@@ -155,19 +154,15 @@ fn next_record(
         let id = format!("Pool{}", pool.rsplit('-').next().unwrap_or_default());
         !observed.drifts.keys().any(|name| name.starts_with(&id) && observed.has_drifted(name))
     };
-    let is_loosened = !guarded_by_hand(observed).is_empty()
-        || api.guards.looser_than(&before.guards).iter().any(|it| !it.ends_with(".rate"));
-    let is_exposed = |id| {
-        let earlier = observed.parts_of(id).filter(|_| is_loosened).map(DeployedSettings::of_parts);
-        earlier.is_some_and(|it| it.is_weaker_than(&DeployedSettings::of_file(api)))
-    };
     // Without a new deployment, the earlier one stays for `turnpike rollback`, unless its pool or the
     // guards that it has relied on are gone.
     let stays = |it: &&Generation| match observed.id_of(&it.logical_id()) {
         Some(_) if is_renamed || **it == first => false,
         id @ Some(_) => {
             serving.contains(&id)
-                || (current.is_some() && called(id).iter().all(is_intact) && !is_exposed(id))
+                || (current.is_some()
+                    && called(id).iter().all(is_intact)
+                    && !is_exposed(api, observed, id))
         }
         None => false,
     };
@@ -215,9 +210,7 @@ fn changes(
     let held = api.guards.looser_than(&transition.guards);
     all.extend(resource_differences::changes(observed, &template, record).into_iter().map(
         |mut it| {
-            if held.contains(&it.setting)
-                || (!transition.spared.is_empty() && is_guard(&it.setting))
-            {
+            if held.contains(&it.setting) || transition.spares(&it) {
                 it.applies = Timing::AfterDeployment;
             }
             it

@@ -5,7 +5,10 @@
 //! Otherwise, the old deployment would serve behind the new guards, with less protection than both
 //! files give.
 
-use crate::guards::StageGuards;
+use serde_json::Value;
+
+use crate::difference::SettingDifference;
+use crate::guards::{StageGuards, is_guard};
 use crate::observed::Observed;
 use crate::route_differences::DeployedSettings;
 use crate::wanted::WantedApi;
@@ -17,6 +20,8 @@ pub(crate) struct Transition {
     pub(crate) guards: StageGuards,
     /// The resources with guards that were set by hand, and stay meanwhile.
     pub(crate) spared: Vec<String>,
+    /// Whether all guards stay as they are.
+    is_frozen: bool,
     /// Whether an earlier deployment serves requests that the file rejects.
     pub(crate) is_closing: bool,
     /// Why no order of the changes is safe, if that is so.
@@ -26,7 +31,13 @@ pub(crate) struct Transition {
 impl Transition {
     /// The state in which only the file's deployment serves.
     pub(crate) fn ended(api: &WantedApi) -> Self {
-        Self { guards: api.guards.clone(), spared: Vec::new(), is_closing: false, refusal: None }
+        Self {
+            guards: api.guards.clone(),
+            spared: Vec::new(),
+            is_frozen: false,
+            is_closing: false,
+            refusal: None,
+        }
     }
 
     pub(crate) fn new(api: &WantedApi, observed: &Observed, is_renamed: bool) -> Self {
@@ -37,33 +48,28 @@ impl Transition {
         let is_closing = serving.iter().any(|it| it.is_weaker_than(&wanted));
         let is_opening = serving.iter().any(|it| wanted.is_weaker_than(it));
         let mut this = Self { is_closing, ..Self::ended(api) };
+        let routes: Vec<_> = api.routes.keys().map(ToString::to_string).collect();
         if is_closing || (is_renamed && !serving.is_empty()) {
-            let routes: Vec<_> = api.routes.keys().map(ToString::to_string).collect();
             this.guards = api.guards.keeping(before, is_opening, &routes);
         }
-        if is_renamed {
-            return this;
+        // With other routes, the same request may count against another route's rate.
+        if !is_renamed && serving.iter().any(|it| !it.routes.keys().eq(api.routes.keys())) {
+            this.guards.keep_rates(before, &routes);
+            let served = serving.iter().flat_map(|it| it.routes.keys());
+            for route in served.filter(|it| !api.routes.contains_key(it)).map(ToString::to_string) {
+                let rate = before.route_rates.get(&route).copied();
+                this.guards.route_rates.extend(rate.map(|rate| (route, rate)));
+            }
+            this.spared.extend(changed_rates(observed).next().map(|_| "Stage".to_owned()));
         }
-        // A route that only an earlier deployment has keeps its rate.
-        let (actual, served) =
-            (observed.actual("Stage"), serving.iter().flat_map(|it| it.routes.keys()));
-        for route in served.filter(|it| !api.routes.contains_key(it)).map(ToString::to_string) {
-            let rate = before.route_rates.get(&route).filter(|rate| {
-                let found = &actual["RouteSettings"][&route];
-                found["ThrottlingRateLimit"].as_f64() == Some(rate.per_second())
-                    && found["ThrottlingBurstLimit"] == rate.burst
-            });
-            this.guards.route_rates.extend(rate.map(|rate| (route, *rate)));
-        }
-        if is_closing {
-            this.spared = guarded_by_hand(observed);
-        }
-        if !this.spared.is_empty() {
+        let by_hand = if is_closing { guarded_by_hand(observed) } else { Vec::new() };
+        if !by_hand.is_empty() {
             // Nothing is known about those guards, so they cannot be combined with the file's.
-            this.guards = before.clone();
-            this.refusal = is_opening.then_some(
-                "guards have been changed by hand, and the file both opens and protects routes; \
-                 protect the routes in one apply, and open the others in the next",
+            (this.guards, this.is_frozen) = (before.clone(), true);
+            this.spared.extend(by_hand);
+            this.refusal = (is_opening || is_renamed).then_some(
+                "guards have been changed by hand, and must stay until the file protects its \
+                 routes; protect them in one apply, and open others or rename the stage in the next",
             );
         }
         if is_closing && observed.has_other_credential && api.file.has_rollout() {
@@ -74,25 +80,45 @@ impl Transition {
         }
         this
     }
+
+    /// Whether a change waits because of guards that were set by hand.
+    pub(crate) fn spares(&self, change: &SettingDifference) -> bool {
+        let is_spared =
+            change.changed_by_hand && change.setting.ends_with(".rate") && !self.spared.is_empty();
+        is_guard(&change.setting) && (self.is_frozen || is_spared)
+    }
+}
+
+/// Whether a deployment is more open than the file's, and loses address or attack rules with it.
+pub(crate) fn is_exposed(api: &WantedApi, observed: &Observed, deployment: Option<&str>) -> bool {
+    let looser = api.guards.looser_than(&observed.record.guards);
+    let is_loosened =
+        looser.iter().any(|it| !it.ends_with(".rate")) || !guarded_by_hand(observed).is_empty();
+    let earlier =
+        observed.parts_of(deployment).filter(|_| is_loosened).map(DeployedSettings::of_parts);
+    earlier.is_some_and(|it| it.is_weaker_than(&DeployedSettings::of_file(api)))
 }
 
 /// The resources that hold the guards, if the stage may have guards that no apply has set.
-pub(crate) fn guarded_by_hand(observed: &Observed) -> Vec<String> {
+fn guarded_by_hand(observed: &Observed) -> Vec<String> {
     let is_of_web_acl = |id: &&String| {
         ["WebAcl", "Association", "Allow", "Deny"].iter().any(|start| id.starts_with(start))
     };
     let mut found: Vec<_> = observed.drifts.keys().filter(is_of_web_acl).cloned().collect();
     let is_changed = found.is_empty() || found.iter().any(|id| observed.has_drifted(id));
     let has_other_web_acl = observed.web_acl.is_some() && is_changed;
-    let stage =
-        observed.drifts.get("Stage").map_or(&[][..], |it| items(&it["PropertyDifferences"]));
-    let has_other_rates = stage.iter().any(|it| {
-        text(&it["PropertyPath"]).contains("RouteSettings") && it["DifferenceType"] != "REMOVE"
-    });
+    let has_other_rates = changed_rates(observed).any(|it| it["DifferenceType"] != "REMOVE");
     if !has_other_web_acl {
         found.clear();
     }
     found.extend(has_other_web_acl.then(|| "Association".to_owned()));
     found.extend(has_other_rates.then(|| "Stage".to_owned()));
     found
+}
+
+/// The `PropertyDifference`s of the stage's throttles.
+fn changed_rates(observed: &Observed) -> impl Iterator<Item = &Value> {
+    let all =
+        observed.drifts.get("Stage").into_iter().flat_map(|it| items(&it["PropertyDifferences"]));
+    all.filter(|it| text(&it["PropertyPath"]).contains("RouteSettings"))
 }

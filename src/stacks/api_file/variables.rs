@@ -12,7 +12,8 @@ const NAMES: &str = "accountId apiId authorizer.error authorizer.latency \
     integration.timeToAllHeaders integration.timeToFirstContent integrationErrorMessage \
     integrationLatency integrationStatus isCanaryRequest operationName path protocol requestId \
     requestTime requestTimeEpoch resourcePath responseLatency responseLength routeKey stage status \
-    tlsVersion waf.error waf.latency waf.status wafResponseCode webaclArn xrayTraceId";
+    tlsVersion tunnel.bytesReceived tunnel.bytesSent tunnel.closeReason tunnel.duration \
+    waf.error waf.latency waf.status wafResponseCode webaclArn xrayTraceId";
 /// The start of the variables with a token's claims.
 const CLAIMS: &str = "authorizer.claims.";
 

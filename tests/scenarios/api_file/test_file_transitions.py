@@ -62,8 +62,10 @@ def test_a_guard_that_was_set_by_hand_stays_until_the_file_protects_the_routes(f
     routes = {"GET /a": {"auth": "key"}}
     guard(file.write(deny=deny, rollout=QUICK, routes=routes).apply())
     file.write(auth="key", routes={"GET /a": {"auth": "none"}})
-    assert "open the others in the next" in file.run("apply", "--yes", status=1).stderr
-    file.write(routes=routes)
+    assert "protect them in one apply" in file.run("apply", "--yes", status=1).stderr
+    file.write(routes=routes, stage="next", rollout=None)
+    assert "protect them in one apply" in file.run("apply", "--yes", status=1).stderr
+    file.write(stage=None, rollout=QUICK)
     with Calling(file.call) as callers:
         assert (
             "(may let someone in; changed by hand; after the rollout)"
@@ -76,14 +78,29 @@ def test_a_guard_that_was_set_by_hand_stays_until_the_file_protects_the_routes(f
     assert file.call(headers=file.key("default")).status == 200 and is_settled(file)
 
 
-def test_a_renamed_route_keeps_its_rate_during_the_rollout(file):
-    rate = {"rate": "1/hour"}
-    file.write(routes={"GET /a/{id}": rate}, rollout=QUICK | {"min-requests": 9999}).apply()
-    file.write(routes={"GET /a/{name}": rate}).apply()
+RARE = {"rate": "1/hour"}
+
+
+@pytest.mark.parametrize(
+    "before, is_changed_by_hand",
+    [
+        ({"routes": {"GET /a/{id}": RARE}}, False),
+        ({"routes": {"GET /a/{id}": {"rate": "2/hour"}}}, True),
+        ({"routes": {"/a/{rest+}": RARE}}, False),
+        ({"limits": RARE}, False),
+    ],
+)
+def test_a_request_keeps_its_rate_while_its_route_changes(file, one, before, is_changed_by_hand):
+    v2 = one.client("apigatewayv2")
+    file.write(**before, rollout=QUICK | {"min-requests": 9999}).apply()
+    if is_changed_by_hand:
+        lower = {"GET /a/{id}": {"ThrottlingRateLimit": 0.0001, "ThrottlingBurstLimit": 1}}
+        v2.update_stage(ApiId=file.api, StageName="live", RouteSettings=lower)
+    file.write(limits=None, routes={"GET /a/{name}": RARE}).apply()
     assert [file.call("/a/1").status for _ in range(30)].count(200) <= 2
     file.write(routes={"GET /a/{name}": {"rate": "2/hour"}}).apply()
     promote(file)
-    stage = file.node.client("apigatewayv2").get_stage(ApiId=file.apply().api, StageName="live")
+    stage = v2.get_stage(ApiId=file.apply().api, StageName="live")
     assert list(stage["RouteSettings"]) == ["GET /a/{name}"] and is_settled(file)
 
 

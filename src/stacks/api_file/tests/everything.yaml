@@ -35,6 +35,7 @@ environments:
       free: {quota: 5/month}
       pro: off
     allow: off
+    logs: {format: $context.requestId $context.authorizer.claims.sub $context.tunnel.closeReason.}
     limits: {body: 1GiB}
     headers: {request: {x-tenant: live}}
     routes:
