@@ -15,7 +15,7 @@ use turnpike_observe::clock::parse_rfc3339;
 const MAX_WAIT: Duration = Duration::from_secs(300);
 /// The longest time for which a node may fail to respond during a wait, as in a change of the leader.
 const MAX_OUTAGE: Duration = Duration::from_secs(30);
-/// The first and the longest pause between two polls.
+/// The shortest and the longest pause between two polls.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(25), Duration::from_secs(1));
 /// Maximum size of a template, in bytes.
 const MAX_TEMPLATE: usize = 1_000_000;
@@ -66,7 +66,7 @@ impl<'a> ApiStack<'a> {
 
     /// Waits until a stack has no operation, and returns its description.
     async fn settled(&self, stack: &str, patience: Patience) -> anyhow::Result<Option<Value>> {
-        let (progress, mut began, mut pause) = (Progress::new(), Instant::now(), PAUSES.0);
+        let (progress, mut began) = (Progress::new(), Instant::now());
         let (mut responded, mut is_canceled) = (None, false);
         loop {
             let status = match self.describe(stack).await {
@@ -106,8 +106,8 @@ impl<'a> ApiStack<'a> {
                 "waiting for {subject} since {} s",
                 began.elapsed().as_secs()
             ));
-            tokio::time::sleep(pause).await;
-            pause = (pause * 2).min(PAUSES.1);
+            // The pause adds at most a tenth to the time of a longer operation.
+            tokio::time::sleep((began.elapsed() / 10).clamp(PAUSES.0, PAUSES.1)).await;
         }
     }
 
