@@ -116,7 +116,7 @@ impl Target<'_> {
     }
 
     /// Reads an update, with the parameters that AWS lacks (docs/stack-resources.md#drift-detection).
-    pub(super) async fn update(&self, stack: &Stack) -> Result<Operation, Error> {
+    pub(super) async fn update_operation(&self, stack: &Stack) -> Result<Operation, Error> {
         let changed = rfc3339_millis(stack.updated.unwrap_or(stack.created));
         if self.form.get("UnchangedSince").is_some_and(|expected| expected != changed) {
             return Err(Error::validation(format!(
