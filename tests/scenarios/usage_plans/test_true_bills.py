@@ -142,10 +142,13 @@ def test_an_idle_node_that_restarts_without_a_majority_keeps_its_allowances(clus
 def test_prefer_serving_exceeds_its_allowance_without_waiting_for_each_key(cluster, api):
     alone = cluster[2]
     customers = Customers(alone, api, 20, quota=day(100), tags=PREFER_SERVING)
+    is_cut_off = lambda: float(alone.figures().get("turnpike_plans_cut_off", 0)) > 0
+    eventually(lambda: not is_cut_off())
     for node in cluster[:2]:
         node.kill()
-    # The node notices the outage during these requests.
+    # The node notices the outage when its report of these requests is overdue.
     assert customers.call(alone, customers.keys[:1] * 3) == {200: 3}
+    eventually(is_cut_off, within=60)
     waited = waits([alone])
     assert customers.call(alone, customers.keys * 3) == {200: 60}
     assert waits([alone]) == waited
