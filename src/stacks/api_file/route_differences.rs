@@ -15,6 +15,7 @@ use turnpike_apigateway::openapi::extensions::CORS;
 use turnpike_model::json::{items, members, text};
 use turnpike_model::rest::Strings;
 use turnpike_model::tags::ActiveTags;
+use turnpike_model::transparent::CREDENTIAL_TAG;
 use turnpike_rollouts::difference::{Parts, deployed_tags, differences};
 
 /// Each member of a CORS configuration, with its key in the file.
@@ -83,6 +84,16 @@ impl DeployedSettings {
             counterparts(pattern, &other.routes, &self.routes).any(|it| it.is_weaker_than(route))
         };
         self.routes.iter().any(is_weaker) || other.routes.iter().any(is_stronger)
+    }
+
+    /// Whether the backends get the API's credential.
+    pub(crate) fn sends_credential(&self) -> bool {
+        self.tags.contains_key(CREDENTIAL_TAG)
+    }
+
+    /// The authority of each backend and pool.
+    pub(crate) fn authorities(&self) -> BTreeSet<&str> {
+        self.routes.values().filter_map(|route| route.uri.split('/').nth(2)).collect()
     }
 
     /// The changes from this deployment to another.

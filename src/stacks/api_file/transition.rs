@@ -72,11 +72,8 @@ impl Transition {
                  routes; protect them in one apply, and open others or rename the stage in the next",
             );
         }
-        if is_closing && observed.has_other_credential && api.file.has_rollout() {
-            this.refusal = Some(
-                "the new credential would also reach the backend through the routes that the \
-                 rollout has yet to protect or remove; change the credential after the rollout",
-            );
+        if observed.has_other_credential {
+            this.refusal = misdirected_credential(api, &wanted, &serving).or(this.refusal);
         }
         this
     }
@@ -87,6 +84,28 @@ impl Transition {
             change.changed_by_hand && change.setting.ends_with(".rate") && !self.spared.is_empty();
         is_guard(&change.setting) && (self.is_frozen || is_spared)
     }
+}
+
+/// Why the credential cannot change yet, if that is so. All deployments share it, so those that still
+/// serve would send the new value.
+fn misdirected_credential(
+    api: &WantedApi,
+    wanted: &DeployedSettings,
+    serving: &[DeployedSettings],
+) -> Option<&'static str> {
+    let senders = || serving.iter().filter(|it| it.sends_credential());
+    if senders().any(|it| it.is_weaker_than(wanted)) {
+        return Some(
+            "the new credential would also reach the backend through the routes that the file \
+             protects or removes; change the routes first, and change the credential after the \
+             rollout or in the next apply",
+        );
+    }
+    let calls_another = senders().any(|it| !it.authorities().is_subset(&wanted.authorities()));
+    (calls_another && api.file.has_rollout()).then_some(
+        "the old backend would get the new credential throughout the rollout; change the two in \
+         separate applies, or set `rollout: off` if each backend accepts only its own",
+    )
 }
 
 /// Whether a deployment is more open than the file's, and loses address or attack rules with it.

@@ -115,6 +115,15 @@ def behavior(file, node, key, token, salt):
     return seen
 
 
+def rotate(file):
+    """Applies a file with a new credential, in two steps if it also protects or removes routes."""
+    done = file.node.command("apply", file.path, "--yes", **file.variables)
+    if done.returncode != 0:
+        assert "the new credential would also reach" in done.stderr
+        credential = file.settings["backend-credential"]
+        file.write(backend_credential=None).apply().write(backend_credential=credential)
+
+
 def test_after_any_sequence_the_api_behaves_like_a_fresh_apply(
     three, tmp_path, backend, issuer, request
 ):
@@ -130,7 +139,10 @@ def test_after_any_sequence_the_api_behaves_like_a_fresh_apply(
         for step in range(6):
             settings, fresh, node = generate(chance, backend, issuer), new_file(), three[step % 3]
             for file in changed, fresh:
+                rotates = "backend-credential" in file.settings.keys() & settings.keys()
                 file.node, file.settings, file.variables = node, settings, {"TOKEN": f"t{step % 2}"}
+                if rotates:
+                    rotate(file.write())
                 file.write().apply()
             key, place = key or changed.key("first"), f"seed {seed}, step {step}: {settings}"
             expected = behavior(fresh, node, fresh.key("first"), token, step)

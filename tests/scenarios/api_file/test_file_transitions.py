@@ -131,6 +131,31 @@ def test_a_new_credential_does_not_reach_routes_that_are_about_to_be_protected(f
     assert not file.apply().applied["isLive"]
 
 
+@pytest.mark.parametrize(
+    "before, after",
+    [
+        ({}, {"auth": "key"}),
+        ({}, {"auth": "key", "stage": "next"}),
+        ({"routes": {"/a": {"auth": "key"}}}, {"routes": {"/b": {"auth": "key"}}}),
+        ({"rollout": QUICK}, {"backend": "http://127.0.0.1:1"}),
+    ],
+)
+def test_a_new_credential_reaches_no_route_or_backend_that_the_file_replaces(file, before, after):
+    credential = {"env": "TOKEN"}
+    file.variables = {"TOKEN": "weak"}
+    file.write(backend_credential=credential, **before).apply().write(**after)
+    assert "nothing was changed" in file.run("apply", "--yes", status=1, TOKEN="strong").stderr
+    assert b"Bearer weak" in file.call().body
+
+
+def test_a_stored_credential_that_no_deployment_sends_delays_no_change(file):
+    file.variables = {"TOKEN": "weak"}
+    file.write(backend_credential={"env": "TOKEN"}).apply().write(backend_credential=None).apply()
+    file.variables = {"TOKEN": "strong"}
+    file.write(backend_credential={"env": "TOKEN"}, auth="key", rollout=QUICK).apply()
+    assert not any(b"strong" in file.call().body for _ in range(8))
+
+
 def test_the_next_apply_completes_the_removal_of_a_plan_and_a_portal(file, one):
     portal = {"name": f"Portal {file.name}", "offers": {"a": {}}}
     plans = file.write(plans={"a": {}, "b": {}}, portal=portal).apply().applied["plans"]
