@@ -4,6 +4,7 @@ import json
 import random
 
 from api_files import ELSEWHERE, ApiFile, Calling
+from conftest import nodes
 
 ORIGIN = "https://app.example.com"
 PATHS = ["/", "/a", "/a/b", "/c/d/e"]
@@ -34,6 +35,23 @@ def test_an_apply_of_200_routes_fails_no_request(three, tmp_path, backend):
             for node in three:
                 assert file.call("/r199/x", node).json()["headers"]["x-round"] == [str(number)]
     assert callers.statuses == [{200}] * 4
+
+
+def test_a_file_still_manages_its_api_after_a_restore(tmp_path, backend):
+    (tmp_path / "new").mkdir()
+    with nodes(tmp_path, 1) as (old,), nodes(tmp_path / "new", 1) as (new,):
+        file = ApiFile(old, tmp_path, backend=[f"http://{backend}"], deny=ELSEWHERE)
+        file.write(plans={"a": {}}, portal="Acme", domain={"name": "a.example.com", "tls": False})
+        file.variables = {"TOKEN": "secret"}
+        key = file.write(backend_credential={"env": "TOKEN"}).apply().key("a")
+        for node, verb in [(old, "backup"), (new, "restore")]:
+            done = node.command("cluster", verb, tmp_path / "backup")
+            assert done.returncode == 0, done.stderr
+        file.node = new
+        assert file.differences() == {}
+        file.write(headers={"request": {"x-a": "restored"}}).apply()
+        received = file.call(headers=key).body
+        assert b"restored" in received and b"Bearer secret" in received
 
 
 def generate(chance, backend, issuer):
