@@ -101,8 +101,11 @@ pub fn is_credential_header(name: &str) -> bool {
 /// The name of the parameter that stores the credential of an API's backend. The name is fixed,
 /// because an API's editor could otherwise have any parameter sent to a server of their choice.
 pub fn credential_parameter(api: &str) -> String {
-    format!("/turnpike/apis/{api}/backend-credential")
+    format!("{CREDENTIAL_FOLDER}{api}/backend-credential")
 }
+
+/// The start of the names of all parameters that store a backend's credential.
+pub const CREDENTIAL_FOLDER: &str = "/turnpike/apis/";
 
 /// The first label of the host whose root is a stage. Returns `None` if a host name cannot contain
 /// the stage's name.

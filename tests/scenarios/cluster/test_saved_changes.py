@@ -15,6 +15,7 @@ from plans import Load, day, keyed_api, make_key, make_plan
 from portals import Portal
 from sockets import signed
 from terraform import configurations
+from transparent_apis import Published, Scripted
 from workload import leader_of
 
 
@@ -70,6 +71,23 @@ def test_admin_routes_of_a_follower_see_what_the_leader_has_acknowledged(cluster
         call("GET", f"deployments/{api}?deploymentId={deploy()}&stageName=prod")
         call("POST", f"deployments/{api}/prod/rollback", deploymentId=deploy())
         call("PUT", f"portals/{Portal(leader).id}/stages/{api}/prod")
+
+
+def test_every_node_uses_a_backends_credential_when_its_change_returns(cluster, tmp_path):
+    (tmp_path / "token").write_text("first")
+    ssm = leader_of(cluster).client("ssm")
+    with contextlib.closing(Scripted()) as service:
+        api = Published(cluster, service.url, "--backend-credential-file", tmp_path / "token")
+        name = f"/turnpike/apis/{api.id}/backend-credential"
+        for value, delete in [
+            ("second", lambda: ssm.delete_parameter(Name=name)),
+            ("third", lambda: ssm.delete_parameters(Names=[name])),
+        ]:
+            ssm.put_parameter(Name=name, Value=value, Type="SecureString", Overwrite=True)
+            sent = [api.through(service, "GET /a")[0]["authorization"] for _ in cluster]
+            assert sent == [value] * 3
+            delete()
+            assert [api.begin("GET /a").message().status for _ in cluster] == [500] * 3
 
 
 def test_updates_of_the_usage_reject_no_caller(cluster):

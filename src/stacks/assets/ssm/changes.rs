@@ -11,6 +11,7 @@ use turnpike_control::wire::Error;
 use turnpike_control::wire::aws_json::told;
 use turnpike_mapping::pattern::Pattern;
 use turnpike_model::text::is_alphanumeric_or;
+use turnpike_model::transparent::CREDENTIAL_FOLDER;
 
 /// Maximum number of parameters. This and the following limits are AWS's.
 const MAX_PARAMETERS: usize = 10_000;
@@ -69,13 +70,19 @@ impl Target<'_> {
         let edit = Edit::new().upsert(&key, found.as_ref(), &parameter);
         let oldest =
             keys::parameter_version(&stored, parameter.version.saturating_sub(MAX_VERSIONS));
-        catalog
-            .commit(
-                edit.put(&keys::parameter_version(&stored, parameter.version), &sealed)
-                    .discard(&oldest),
-            )
-            .await?;
+        let edit = edit.put(&keys::parameter_version(&stored, parameter.version), &sealed);
+        self.commit(edit.discard(&oldest), &[name]).await?;
         Ok(json!({"Version": parameter.version, "Tier": parameter.tier()}))
+    }
+
+    /// Commits a change of the named parameters. Stages send backends' credentials, so a change of
+    /// a credential returns only when every live node uses it.
+    async fn commit(&self, edit: Edit, names: &[String]) -> Result<(), Error> {
+        let index = self.control.catalog.commit(edit).await?;
+        if names.iter().any(|name| name.starts_with(CREDENTIAL_FOLDER)) {
+            self.control.settle(index).await;
+        }
+        Ok(())
     }
 
     fn check_name(&self, name: &str) -> Result<(), Error> {
@@ -135,7 +142,7 @@ impl Target<'_> {
 
     pub(super) async fn delete_parameter(&self) -> Result<Value, Error> {
         let name: String = self.input.required("Name")?;
-        self.control.catalog.commit(self.removal(&name)?.ok_or_else(not_found)?).await?;
+        self.commit(self.removal(&name)?.ok_or_else(not_found)?, &[name]).await?;
         Ok(json!({}))
     }
 
@@ -151,7 +158,7 @@ impl Target<'_> {
             edits.extend(removal);
         }
         if !edits.is_empty() {
-            self.control.catalog.commit(edits.into_iter().collect()).await?;
+            self.commit(edits.into_iter().collect(), &deleted).await?;
         }
         Ok(json!({"DeletedParameters": deleted, "InvalidParameters": invalid}))
     }
