@@ -188,6 +188,50 @@ def test_a_stage_does_not_arrive_without_its_web_acl(both, move):
     assert both[1].client().get_stages(restApiId=api)["item"] == []
 
 
+def blocking_web_acl(node, name, action="Block"):
+    visibility = {
+        "SampledRequestsEnabled": False,
+        "CloudWatchMetricsEnabled": False,
+        "MetricName": "m",
+    }
+    made = node.client("wafv2").create_web_acl(
+        Name=name, Scope="REGIONAL", DefaultAction={action: {}}, VisibilityConfig=visibility
+    )
+    return made["Summary"]["ARN"]
+
+
+def test_the_stages_of_an_http_api_arrive_with_their_web_acls(both, move, backend):
+    source, target = both
+    client, waf = source.client("apigatewayv2"), source.client("wafv2")
+    api = client.create_api(Name="guarded", ProtocolType="HTTP", Target=f"http://{backend}/")
+    api, wall = api["ApiId"], blocking_web_acl(source, "wall")
+    deployment = client.create_deployment(ApiId=api)["DeploymentId"]
+    for stage in ("pinned", "later", "clashing"):
+        client.create_stage(ApiId=api, StageName=stage, DeploymentId=deployment)
+
+    def guard(stage, web_acl):
+        arn = f"arn:aws:apigateway:us-east-1::/apis/{api}/stages/{stage}"
+        waf.associate_web_acl(WebACLArn=web_acl, ResourceArn=arn)
+
+    guard("$default", wall)
+    guard("pinned", wall)
+    blocking_web_acl(target, "clash", "Allow")
+    guard("clashing", blocking_web_acl(source, "clash"))
+    assert not move(api, "--dry-run", check=False).findings("does not have the source's web ACL")
+    assert move(api, check=False).findings("the stage needs its web ACL")
+    stages = target.client("apigatewayv2").get_stages(ApiId=api)["Items"]
+    statuses = {it["StageName"]: fetch(target.url(api, it["StageName"], "/")) for it in stages}
+    statuses = {stage: response.status for stage, response in statuses.items()}
+    assert statuses == {"$default": 403, "pinned": 403, "later": 200}
+
+    # The target's operator decides about a stage that already serves callers.
+    client.delete_stage(ApiId=api, StageName="clashing")
+    guard("later", wall)
+    (finding,) = problems(move(api))
+    assert "later" in finding["resource"] and "the source's web ACL" in finding["message"]
+    assert fetch(target.url(api, "later", "/")).status == 200
+
+
 def test_http_apis_with_pinned_and_automatic_stages(both, move, backend):
     target, client = both[1], both[0].client("apigatewayv2")
     cors = {"AllowOrigins": ["https://example.com"]}

@@ -12,6 +12,7 @@ mod auto_deploy;
 mod extensions;
 mod losses;
 mod parts;
+mod protection;
 mod version;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -102,6 +103,11 @@ pub(crate) async fn read(run: &Run<'_>) -> Result<Vec<Api>> {
         let present = targets.remove(&place.path());
         all.extend(run.read(&about, read_api(run, &about, place, api, present).await)?);
     }
+    let mut stages = Vec::new();
+    for api in &mut all {
+        stages.extend(api.stages.iter_mut().map(|stage| (&api.place, stage)));
+    }
+    protection::read(run, stages).await?;
     Ok(all)
 }
 

@@ -7,15 +7,15 @@ use serde_json::{Value, json};
 
 use super::auto_deploy;
 use super::deployments::{Deployments, pinned};
+use super::protection;
 use super::version::Place;
 use crate::item::Item;
 use crate::members::{Members, without};
 use crate::patch::Patch;
 use crate::report::Level;
 use crate::run::Run;
-use crate::side::{GATEWAY, Rejected, Side, found};
+use crate::side::{GATEWAY, Side, found};
 use crate::tags::remove_system_tags;
-use crate::web_acls;
 use turnpike_mapping::query::encoded;
 use turnpike_model::json::{items, members, pointer_segment, take, text};
 
@@ -108,6 +108,8 @@ pub(super) async fn copy(
     for mut source in stages {
         run.renames.apply(&mut source);
         let (id, status) = (id(&source), take(&mut source, "lastDeploymentStatusMessage"));
+        let web_acl =
+            if place.is_rest() { Value::Null } else { take(&mut source, protection::MEMBER) };
         let canary = source["canarySettings"]["deploymentId"]
             .as_str()
             .filter(|it| source["deploymentId"] != *it)
@@ -139,17 +141,29 @@ pub(super) async fn copy(
             );
         }
         deployments.report_outdated(run, &item, place);
-        run.sync(&item, async || write(run, &item, place, deployments).await).await?;
+        let is_first = run.records.get(&item.record_name()).is_none_or(|it| it.is_pending());
+        let first_web_acl = web_acl.as_str().filter(|_| is_first);
+        run.sync(&item, async || write(run, &item, place, deployments, first_web_acl).await)
+            .await?;
+        let is_planned = is_first && run.options.dry_run;
+        if let Some(web_acl) = web_acl.as_str()
+            && item.target.is_some()
+            && !is_planned
+        {
+            protection::report_difference(run, &item, place, web_acl).await?;
+        }
     }
     run.report_deleted(KIND, |id| present.contains_key(id));
     if run.options.dry_run { Ok(()) } else { auto_deploy::resume(run, place).await }
 }
 
+/// Creates or updates a stage. `web_acl` is for a stage of an HTTP or WebSocket API.
 async fn write(
     run: &Run<'_>,
     item: &Item,
     place: &Place,
     deployments: &Deployments,
+    web_acl: Option<&str>,
 ) -> Result<Value> {
     let (source, path) = (&item.source, place.stage(text(&item.source["stageName"])));
     if source["autoDeploy"] == true {
@@ -164,8 +178,12 @@ async fn write(
                 ["stageName", "deploymentId", "variables", "stageVariables"]
                     .contains(&name.as_str())
             };
-            let body =
+            let mut body =
                 members(source).filter(essential).map(|(name, it)| (name, it.clone())).collect();
+            // Without a deployment, the stage serves nobody until it has its web ACL.
+            if web_acl.is_some() {
+                take(&mut body, "deploymentId");
+            }
             normalized(
                 place,
                 run.target.call(GATEWAY, "POST", &place.below("stages"), &body).await?,
@@ -174,12 +192,15 @@ async fn write(
     };
     let mut patch = Patch::new(source, &present);
     if place.is_rest() {
-        if patch.changed("webAclArn").is_some() {
-            protect(run, item, &path).await?;
+        if patch.changed(protection::MEMBER).is_some() {
+            protection::associate(run, item, place, source[protection::MEMBER].as_str()).await?;
         }
         patch_rest_stage(&mut patch);
         patch.send(run, item, &path).await?;
     } else {
+        if web_acl.is_some() {
+            protection::associate(run, item, place, web_acl).await?;
+        }
         update_v2_stage(run, item, &path, &patch).await?;
         auto_deploy::forget(run, place, text(&source["stageName"])).await?;
     }
@@ -191,20 +212,6 @@ async fn write(
         &normalized(place, run.target.get(GATEWAY, &path).await?),
         &["lastDeploymentStatusMessage"],
     ))
-}
-
-/// Gives a stage its web ACL. A new stage that cannot have it is deleted again.
-async fn protect(run: &Run<'_>, item: &Item, path: &str) -> Result<()> {
-    let stage = format!("arn:{}:apigateway:{}::{path}", run.to.partition, run.to.region);
-    let associated = web_acls::associate(run, &stage, item.source["webAclArn"].as_str()).await;
-    if item.check("The association with the web ACL", associated)?.is_none()
-        && item.target.is_none()
-    {
-        run.target.call(GATEWAY, "DELETE", path, &Value::Null).await?;
-        let message = "the stage needs its web ACL; see the findings about the web ACL".to_owned();
-        return Err(Rejected { status: 409, code: String::new(), message }.into());
-    }
-    Ok(())
 }
 
 fn patch_rest_stage(patch: &mut Patch<'_>) {

@@ -139,6 +139,26 @@ pub(crate) async fn associate(
     call(run.target, name, input).await.map(drop)
 }
 
+/// The ARNs of web ACLs, by the ARNs of their stages.
+pub(crate) async fn associations(side: &Side) -> Result<BTreeMap<String, String>> {
+    let mut all = BTreeMap::new();
+    for summary in list(side, &TYPES[0]).await?.into_values() {
+        let input = json!({"WebACLArn": summary["ARN"], "ResourceType": "API_GATEWAY"});
+        let listed = call(side, "ListResourcesForWebACL", input).await?;
+        for stage in items(&listed["ResourceArns"]) {
+            all.insert(text(stage).to_owned(), text(&summary["ARN"]).to_owned());
+        }
+    }
+    Ok(all)
+}
+
+/// The ARN of the web ACL of a stage of the cluster.
+pub(crate) async fn of_stage(run: &Run<'_>, stage_arn: &str) -> Result<Option<String>> {
+    let input = json!({"ResourceArn": stage_arn});
+    let output = call(run.target, "GetWebACLForResource", input).await?;
+    Ok(output["WebACL"]["ARN"].as_str().map(str::to_owned))
+}
+
 async fn copy_one(run: &Run<'_>, source: &Source, done: &mut Done) -> Result<bool> {
     let Source { of, summary, definition: Some((definition, state)), namesake } = source else {
         return Ok(false);
@@ -154,7 +174,7 @@ async fn copy_one(run: &Run<'_>, source: &Source, done: &mut Done) -> Result<boo
         rules::keep_enforceable(&mut item, of.kind, [summary, state], &done.moved, done.edition);
     rules::rename(run, &mut item.source);
     if of.kind == Kind::WebAcl {
-        report_surroundings(run, &item, arn).await?;
+        report_logging(run, &item, arn).await?;
     }
     // A dry run creates nothing, so it has only an approximation of the new ARN.
     let (from, to) = (run.from.arn_start("wafv2"), run.to.arn_start("wafv2"));
@@ -182,8 +202,8 @@ async fn copy_one(run: &Run<'_>, source: &Source, done: &mut Done) -> Result<boo
     Ok(true)
 }
 
-/// Reports a web ACL's logging, and the associations that no stage shows.
-async fn report_surroundings(run: &Run<'_>, item: &Item, arn: &str) -> Result<()> {
+/// Reports a web ACL's logging configuration, which does not move.
+async fn report_logging(run: &Run<'_>, item: &Item, arn: &str) -> Result<()> {
     let logging = call(run.source, "GetLoggingConfiguration", json!({"ResourceArn": arn})).await;
     let advice = "Add $context.wafResponseCode to the stages' access logs instead.";
     match found(logging) {
@@ -199,19 +219,6 @@ async fn report_surroundings(run: &Run<'_>, item: &Item, arn: &str) -> Result<()
             let message = format!("A logging configuration, if any, did not move: {error}");
             item.report(Level::Warning, message, advice);
         }
-    }
-    // Only another cluster has web ACLs on HTTP and WebSocket APIs.
-    let input = json!({"WebACLArn": arn, "ResourceType": "API_GATEWAY"});
-    let listed = match call(run.source, "ListResourcesForWebACL", input).await {
-        Err(error) if error.is::<Rejected>() => return Ok(()),
-        listed => listed?,
-    };
-    let stages = items(&listed["ResourceArns"]).iter().map(text);
-    let stages: Vec<_> = stages.filter(|it| it.contains(":/apis/")).map(Into::into).collect();
-    if !stages.is_empty() {
-        let message = "The associations with stages of HTTP and WebSocket APIs did not move.";
-        let advice = "Run `aws wafv2 associate-web-acl` in the cluster for each stage.";
-        item.report_all(Level::Warning, message, stages, advice);
     }
     Ok(())
 }
