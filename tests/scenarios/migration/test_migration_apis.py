@@ -10,6 +10,7 @@ import pytest
 
 import sockets
 from conftest import fetch, nodes, plain, replace, serve
+from identities import user
 from integrations import mock
 from migrations import SOURCE_ACCOUNT, migrate, pair
 from plans import ask, keyed_api, make_key, make_plan, used
@@ -230,6 +231,51 @@ def test_the_stages_of_an_http_api_arrive_with_their_web_acls(both, move, backen
     (finding,) = problems(move(api))
     assert "later" in finding["resource"] and "the source's web ACL" in finding["message"]
     assert fetch(target.url(api, "later", "/")).status == 200
+
+
+@pytest.fixture
+def walled(both, backend, request):
+    """The ID of an HTTP API at the source whose stage `p` blocks all callers."""
+    client, name = both[0].client("apigatewayv2"), request.node.name
+    api = client.create_api(Name=name, ProtocolType="HTTP", Target=f"http://{backend}/")["ApiId"]
+    client.create_stage(ApiId=api, StageName="p", AutoDeploy=True)
+    both[0].client("wafv2").associate_web_acl(
+        WebACLArn=blocking_web_acl(both[0], name),
+        ResourceArn=f"arn:aws:apigateway:us-east-1::/apis/{api}/stages/p",
+    )
+    return api
+
+
+def test_a_restored_stage_gets_its_web_acl_again(both, move, walled):
+    move(walled)
+    both[1].client("apigatewayv2").delete_stage(ApiId=walled, StageName="p")
+    move(walled, "--overwrite")
+    assert fetch(both[1].url(walled, "p", "/")).status == 403
+
+
+def test_a_web_acl_moves_with_a_profile_of_another_region(both, move, walled):
+    move(walled, region="eu-west-1")
+    assert fetch(both[1].url(walled, "p", "/")).status == 403
+
+
+def test_a_resumed_update_keeps_the_web_acl_that_the_target_chose(both, move, walled):
+    source, target = both
+    move(walled)
+    target.client("wafv2").associate_web_acl(
+        WebACLArn=blocking_web_acl(target, "chosen", "Allow"),
+        ResourceArn=f"arn:aws:apigateway:us-east-1::/apis/{walled}/stages/p",
+    )
+    source.client("apigatewayv2").update_stage(ApiId=walled, StageName="p", Description="new")
+    allow = {"Effect": "Allow", "Action": "*", "Resource": "*"}
+    deny = allow | {"Effect": "Deny", "Action": "apigateway:PATCH"}
+    with user(target.client("iam"), "unable", allow, deny) as unable:
+        keys = {
+            "TURNPIKE_ROOT_ACCESS_KEY_ID": unable["key"],
+            "TURNPIKE_ROOT_SECRET_ACCESS_KEY": unable["secret"],
+        }
+        assert move(walled, check=False, environment=keys).returncode != 0
+    assert move(walled).findings("does not have the source's web ACL")
+    assert fetch(target.url(walled, "p", "/")).status == 200
 
 
 def test_http_apis_with_pinned_and_automatic_stages(both, move, backend):

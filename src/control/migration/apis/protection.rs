@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::version::Place;
 use crate::item::Item;
 use crate::report::Level;
-use crate::run::{Account, Run};
+use crate::run::Run;
 use crate::side::{GATEWAY, Rejected};
 use crate::web_acls;
 use turnpike_model::json::text;
@@ -20,10 +20,15 @@ use turnpike_model::json::text;
 pub(super) const MEMBER: &str = "webAclArn";
 const ADVICE: &str = "Run `aws wafv2 associate-web-acl` in the cluster.";
 
-fn stage_arn(account: &Account, place: &Place, stage: &Value) -> String {
+/// The last part of a stage's ARN.
+fn stage_path(place: &Place, stage: &Value) -> String {
     let collection = if place.is_rest() { "restapis" } else { "apis" };
-    let path = format!("/{collection}/{}/stages/{}", place.id, text(&stage["stageName"]));
-    format!("arn:{}:apigateway:{}::{path}", account.partition, account.region)
+    format!("/{collection}/{}/stages/{}", place.id, text(&stage["stageName"]))
+}
+
+/// The ARN of a stage in the cluster.
+fn stage_arn(run: &Run<'_>, place: &Place, stage: &Value) -> String {
+    format!("arn:{}:apigateway:{}::{}", run.to.partition, run.to.region, stage_path(place, stage))
 }
 
 /// Adds [`MEMBER`] to the source's stages of HTTP and WebSocket APIs.
@@ -36,7 +41,7 @@ pub(super) async fn read(run: &Run<'_>, mut stages: Vec<(&Place, &mut Value)>) -
     match web_acls::associations(run.source).await {
         Ok(associations) => {
             for (place, stage) in stages {
-                if let Some(arn) = associations.get(&stage_arn(run.from, place, stage)) {
+                if let Some(arn) = associations.get(&stage_path(place, stage)) {
                     stage[MEMBER] = arn.as_str().into();
                 }
             }
@@ -53,6 +58,16 @@ pub(super) async fn read(run: &Run<'_>, mut stages: Vec<(&Place, &mut Value)>) -
     Ok(())
 }
 
+/// Whether the copy of an HTTP or WebSocket API's stage gives it the source's web ACL.
+pub(super) async fn is_due(run: &Run<'_>, item: &Item, place: &Place) -> Result<bool> {
+    if item.target.is_none() {
+        return Ok(true);
+    }
+    // A pending record may also belong to an update, which must not replace the operator's choice.
+    let is_unfinished = run.records.get(&item.record_name()).is_none_or(|it| it.is_pending());
+    Ok(is_unfinished && present(run, item, place).await?.is_none())
+}
+
 /// Gives a stage a web ACL, or none. A new stage that cannot have its web ACL is deleted again.
 pub(super) async fn associate(
     run: &Run<'_>,
@@ -60,8 +75,7 @@ pub(super) async fn associate(
     place: &Place,
     web_acl: Option<&str>,
 ) -> Result<()> {
-    let associated =
-        web_acls::associate(run, &stage_arn(run.to, place, &item.source), web_acl).await;
+    let associated = web_acls::associate(run, &stage_arn(run, place, &item.source), web_acl).await;
     if item.check("The association with the web ACL", associated)?.is_some() {
         return Ok(());
     }
@@ -75,6 +89,14 @@ pub(super) async fn associate(
     Err(Rejected { status: 409, code: String::new(), message }.into())
 }
 
+/// The web ACL of the cluster's stage. Returns `None` also if the user may not read it.
+async fn present(run: &Run<'_>, item: &Item, place: &Place) -> Result<Option<String>> {
+    match web_acls::of_stage(run, &stage_arn(run, place, &item.source)).await {
+        Err(error) if error.is::<Rejected>() => Ok(None),
+        present => present,
+    }
+}
+
 /// Warns if the cluster's stage does not have the web ACL that it has at the source.
 pub(super) async fn report_difference(
     run: &Run<'_>,
@@ -82,11 +104,7 @@ pub(super) async fn report_difference(
     place: &Place,
     web_acl: &str,
 ) -> Result<()> {
-    let present = match web_acls::of_stage(run, &stage_arn(run.to, place, &item.source)).await {
-        Err(error) if error.is::<Rejected>() => None,
-        present => present?,
-    };
-    if present.as_deref() != Some(web_acl) {
+    if present(run, item, place).await?.as_deref() != Some(web_acl) {
         let message = "The cluster's stage does not have the source's web ACL.";
         item.report_all(Level::Warning, message, vec![web_acl.to_owned()], ADVICE);
         run.add_findings(item);

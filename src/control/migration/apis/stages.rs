@@ -141,11 +141,10 @@ pub(super) async fn copy(
             );
         }
         deployments.report_outdated(run, &item, place);
-        let is_first = run.records.get(&item.record_name()).is_none_or(|it| it.is_pending());
-        let first_web_acl = web_acl.as_str().filter(|_| is_first);
-        run.sync(&item, async || write(run, &item, place, deployments, first_web_acl).await)
-            .await?;
-        let is_planned = is_first && run.options.dry_run;
+        let is_due = web_acl.is_string() && protection::is_due(run, &item, place).await?;
+        let due_web_acl = web_acl.as_str().filter(|_| is_due);
+        run.sync(&item, async || write(run, &item, place, deployments, due_web_acl).await).await?;
+        let is_planned = is_due && run.options.dry_run;
         if let Some(web_acl) = web_acl.as_str()
             && item.target.is_some()
             && !is_planned

@@ -139,14 +139,16 @@ pub(crate) async fn associate(
     call(run.target, name, input).await.map(drop)
 }
 
-/// The ARNs of web ACLs, by the ARNs of their stages.
+/// The ARNs of web ACLs, by the paths in the ARNs of their stages. The region is left out, because a
+/// cluster accepts a profile with another region than its own.
 pub(crate) async fn associations(side: &Side) -> Result<BTreeMap<String, String>> {
     let mut all = BTreeMap::new();
     for summary in list(side, &TYPES[0]).await?.into_values() {
         let input = json!({"WebACLArn": summary["ARN"], "ResourceType": "API_GATEWAY"});
         let listed = call(side, "ListResourcesForWebACL", input).await?;
         for stage in items(&listed["ResourceArns"]) {
-            all.insert(text(stage).to_owned(), text(&summary["ARN"]).to_owned());
+            let path = text(stage).split_once("::").unwrap_or_default().1;
+            all.insert(path.to_owned(), text(&summary["ARN"]).to_owned());
         }
     }
     Ok(all)
