@@ -120,26 +120,7 @@ pub(super) async fn copy(
         let target = present.remove(&id).map(|it| without(&it, &["lastDeploymentStatusMessage"]));
         let mut item = Item::new(KIND, &id, api, source, target);
         item.has_local_change = item.target.as_ref().is_some_and(|it| deployments.is_local(it));
-        if let Some(canary) = canary {
-            let message = format!(
-                "The canary did not move, because its deployment {canary} cannot be read. All requests go to the stage's deployment."
-            );
-            item.report(
-                Level::Warning,
-                message,
-                "Promote or delete the canary at the source, and run the command again.",
-            );
-        }
-        if let Some(status) = status.as_str() {
-            let message = format!(
-                "The source serves an older deployment, but the cluster deploys the draft: {status}"
-            );
-            item.report(
-                Level::Warning,
-                message,
-                "Fix the draft at the source, and run the command again.",
-            );
-        }
+        report_undeployed(&item, canary, status.as_str());
         deployments.report_outdated(run, &item, place);
         let is_due = web_acl.is_string() && protection::is_due(run, &item, place).await?;
         let due_web_acl = web_acl.as_str().filter(|_| is_due);
@@ -154,6 +135,30 @@ pub(super) async fn copy(
     }
     run.report_deleted(KIND, |id| present.contains_key(id));
     if run.options.dry_run { Ok(()) } else { auto_deploy::resume(run, place).await }
+}
+
+/// Reports a canary's deployment that cannot be read, and a failed automatic deployment.
+fn report_undeployed(item: &Item, canary: Option<String>, failure: Option<&str>) {
+    if let Some(canary) = canary {
+        let message = format!(
+            "The canary did not move, because its deployment {canary} cannot be read. All requests go to the stage's deployment."
+        );
+        item.report(
+            Level::Warning,
+            message,
+            "Promote or delete the canary at the source, and run the command again.",
+        );
+    }
+    if let Some(status) = failure {
+        let message = format!(
+            "The source serves an older deployment, but the cluster deploys the draft: {status}"
+        );
+        item.report(
+            Level::Warning,
+            message,
+            "Fix the draft at the source, and run the command again.",
+        );
+    }
 }
 
 /// Creates or updates a stage. `web_acl` is for a stage of an HTTP or WebSocket API.
