@@ -1,4 +1,4 @@
-//! Finds the imports, rollouts and tags that treat an operator's settings differently.
+//! Finds the imports, migrations, rollouts and tags that treat an operator's settings differently.
 
 use std::io;
 
@@ -18,6 +18,12 @@ const IMPORTS: Rule<'_> = Rule::notice(
      covers misspelled fields and pools, an unused --backend, and throttles that no longer apply.",
     "Try your scripts with --dry-run. To remove all other settings, add --mode overwrite. To require \
      keys for preflights, set the API's tag turnpike:preflights=keyed.",
+);
+const MIGRATED_WEB_ACLS: Rule<'_> = Rule::notice(
+    "migrated-web-acls",
+    "`turnpike migrate` from this cluster copies the web ACLs of these stages, also to earlier \
+     copies that have none. It fails if the target's user may not manage web ACLs.",
+    "Try your scripts with --dry-run. A copy keeps a web ACL that you have associated yourself.",
 );
 const ROLLOUTS: Rule<'_> = Rule::notice(
     "ended-rollouts",
@@ -52,6 +58,9 @@ pub(crate) fn check(
         for stage in inventory.list(&keys::api_stages(&api.id))? {
             check_stage(&subject, &stage.name, &stage, &stage.served(), findings);
         }
+        let associations = inventory.list(&keys::waf_associations_of_api(&api.id))?;
+        let stages = associations.iter().map(|it| format!("stage {}", it.stage));
+        findings.add_parts(MIGRATED_WEB_ACLS, subject, stages);
     }
     for plan in inventory.list(&keys::usage_plans())? {
         findings.add_parts(DORMANT_TAGS, Subject::new("usage plan", &plan.id), dormant(&plan));

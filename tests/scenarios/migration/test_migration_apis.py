@@ -4,6 +4,7 @@ import datetime
 import http.server
 import json
 import pathlib
+import re
 import threading
 
 import pytest
@@ -225,18 +226,26 @@ def test_the_stages_of_an_http_api_arrive_with_their_web_acls(both, move, backen
     statuses = {stage: response.status for stage, response in statuses.items()}
     assert statuses == {"$default": 403, "pinned": 403, "later": 200}
 
-    # The target's operator decides about a stage that already serves callers.
     client.delete_stage(ApiId=api, StageName="clashing")
     guard("later", wall)
-    (finding,) = problems(move(api))
-    assert "later" in finding["resource"] and "the source's web ACL" in finding["message"]
+    for words, status in [(["--dry-run"], 200), ([], 403)]:
+        (finding,) = problems(move(api, *words))
+        assert "later" in finding["resource"] and "gets the source's web ACL" in finding["message"]
+        assert fetch(target.url(api, "later", "/")).status == status
+    assert problems(move(api)) == []
+
+    # A change of the stage in the same run does not make later runs repeat the warning.
+    guard("later", blocking_web_acl(source, "door", "Allow"))
+    client.update_stage(ApiId=api, StageName="later", Description="open")
+    assert move(api).findings("gets the source's web ACL")
     assert fetch(target.url(api, "later", "/")).status == 200
+    assert problems(move(api)) == []
 
 
 @pytest.fixture
 def walled(both, backend, request):
     """The ID of an HTTP API at the source whose stage `p` blocks all callers."""
-    client, name = both[0].client("apigatewayv2"), request.node.name
+    client, name = both[0].client("apigatewayv2"), re.sub(r"\W", "_", request.node.name)
     api = client.create_api(Name=name, ProtocolType="HTTP", Target=f"http://{backend}/")["ApiId"]
     client.create_stage(ApiId=api, StageName="p", AutoDeploy=True)
     both[0].client("wafv2").associate_web_acl(
@@ -256,6 +265,16 @@ def test_a_restored_stage_gets_its_web_acl_again(both, move, walled):
 def test_a_web_acl_moves_with_a_profile_of_another_region(both, move, walled):
     move(walled, region="eu-west-1")
     assert fetch(both[1].url(walled, "p", "/")).status == 403
+
+
+@pytest.mark.parametrize("side", [0, 1], ids=["source", "target"])
+def test_a_removed_association_is_reported_and_not_changed(both, move, walled, side):
+    move(walled)
+    arn = f"arn:aws:apigateway:us-east-1::/apis/{walled}/stages/p"
+    both[side].client("wafv2").disassociate_web_acl(ResourceArn=arn)
+    message, status = [("no longer has a web ACL", 403), ("does not have the source's", 200)][side]
+    assert move(walled).findings(message)
+    assert fetch(both[1].url(walled, "p", "/")).status == status
 
 
 def test_a_resumed_update_keeps_the_web_acl_that_the_target_chose(both, move, walled):

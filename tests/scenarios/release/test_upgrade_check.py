@@ -69,6 +69,7 @@ FROM_0_3 = {
     ("notice", "ended-rollouts"): {"rollout"},
     ("notice", "frozen-targets"): {"host name"},
     ("notice", "helm-upgrade"): {"upgradeCheck.acceptFindings"},
+    ("notice", "migrated-web-acls"): {"gzip"},
     ("notice", "open-portals"): {"draft portal"},
     ("notice", "patterns"): {"pattern"},
     ("notice", "policy-paths"): {"authorizer"},
@@ -99,6 +100,7 @@ FROM_0_4 = {
     ("notice", "folder-grants"): {"folder"},
     ("notice", "forwarded-actions"): {"uploader", "table", "no-acl", "buckets", "public", "region"},
     ("notice", "group-messages"): {"no default"},
+    ("notice", "migrated-web-acls"): {"guarded"},
     ("notice", "quickstart-access"): {"--public-url"},
     ("notice", "repeated-imports"): {"turnpike import"},
     ("notice", "revoked-streams"): {"stream", "tunnel", "gRPC", "no default"},
@@ -450,6 +452,15 @@ def test_a_rollout_tag_can_allow_another_kind_of_response(upgraded):
             assert (stage.wait()["rollout"]["state"] == "promoted") == bool(remedy)
 
 
+@needs_third
+def test_an_http_stage_of_0_3_0_is_migrated_with_its_web_acl(tmp_path, backend, one):
+    with running(tmp_path, THIRD) as source:
+        api = Third(source, backend).http("blocked")
+        protect(source, f"/apis/{api.id}/stages/prod", {}, default=BLOCK)
+        migrate(source.admin, one, "--api", api.id)
+    assert fetch(one.url(api.id, "prod", "/a")).status == 403
+
+
 def add_streams(cluster):
     node, backend, elb = cluster.node, cluster.backend, cluster.node.client("elbv2")
     grpc = Group(elb, [], ProtocolVersion="GRPC", HealthCheckPath="/a.B/C")
@@ -508,6 +519,8 @@ def test_the_check_names_exactly_the_affected_resources_of_0_4_0(tmp_path, backe
         Portal(node).publish()
         cluster.tag(f"/restapis/{cluster.rest('rollout')}/stages/prod", "canary-rollout", ROLLOUT)
         add_forwarding_users(cluster)
+        cluster.ids["guarded"] = HttpApi([node], "prod").id
+        protect(node, f"/apis/{cluster.ids['guarded']}/stages/prod", {})
         folder, resource = add_grants(cluster)
         assert cluster.check(*CHECKED, status=0) == FROM_0_4
 

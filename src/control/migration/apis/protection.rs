@@ -1,15 +1,16 @@
 //! The web ACLs of stages.
 //!
 //! A REST API's stage has its web ACL as a member, which is compared and copied like any other. A
-//! stage of an HTTP or WebSocket API has a web ACL only in a cluster. Only the stage's first copy
-//! makes that association. Later runs report a difference, because operators have associated the
-//! copies of earlier releases by hand, possibly with another web ACL.
+//! stage of an HTTP or WebSocket API has a web ACL only in a cluster. That association has its own
+//! record: as a member, it would cause a conflict for every copy that an operator has protected by
+//! hand, as earlier releases advised.
 
 use anyhow::Result;
 use serde_json::Value;
 
 use super::version::Place;
 use crate::item::Item;
+use crate::records::Record;
 use crate::report::Level;
 use crate::run::Run;
 use crate::side::{GATEWAY, Rejected};
@@ -31,19 +32,18 @@ fn stage_arn(run: &Run<'_>, place: &Place, stage: &Value) -> String {
     format!("arn:{}:apigateway:{}::{}", run.to.partition, run.to.region, stage_path(place, stage))
 }
 
-/// Adds [`MEMBER`] to the source's stages of HTTP and WebSocket APIs.
+/// Adds [`MEMBER`] to the source's stages of HTTP and WebSocket APIs. The member is `null` for a
+/// stage without a web ACL, and missing if the associations cannot be read.
 pub(super) async fn read(run: &Run<'_>, mut stages: Vec<(&Place, &mut Value)>) -> Result<()> {
     stages.retain(|(place, _)| !place.is_rest());
-    // Web ACLs came with the same release as the routes for documents.
-    if stages.is_empty() || !run.source.has_documents() {
+    if stages.is_empty() || !run.source.is_cluster() {
         return Ok(());
     }
     match web_acls::associations(run.source).await {
         Ok(associations) => {
             for (place, stage) in stages {
-                if let Some(arn) = associations.get(&stage_path(place, stage)) {
-                    stage[MEMBER] = arn.as_str().into();
-                }
+                let arn = associations.get(&stage_path(place, stage));
+                stage[MEMBER] = arn.map(String::as_str).into();
             }
         }
         Err(error) => {
@@ -56,16 +56,6 @@ pub(super) async fn read(run: &Run<'_>, mut stages: Vec<(&Place, &mut Value)>) -
         }
     }
     Ok(())
-}
-
-/// Whether the copy of an HTTP or WebSocket API's stage gives it the source's web ACL.
-pub(super) async fn is_due(run: &Run<'_>, item: &Item, place: &Place) -> Result<bool> {
-    if item.target.is_none() {
-        return Ok(true);
-    }
-    // A pending record may also belong to an update, which must not replace the operator's choice.
-    let is_unfinished = run.records.get(&item.record_name()).is_none_or(|it| it.is_pending());
-    Ok(is_unfinished && present(run, item, place).await?.is_none())
 }
 
 /// Gives a stage a web ACL, or none. A new stage that cannot have its web ACL is deleted again.
@@ -89,25 +79,59 @@ pub(super) async fn associate(
     Err(Rejected { status: 409, code: String::new(), message }.into())
 }
 
-/// The web ACL of the cluster's stage. Returns `None` also if the user may not read it.
-async fn present(run: &Run<'_>, item: &Item, place: &Place) -> Result<Option<String>> {
-    match web_acls::of_stage(run, &stage_arn(run, place, &item.source)).await {
-        Err(error) if error.is::<Rejected>() => Ok(None),
-        present => present,
-    }
-}
-
-/// Warns if the cluster's stage does not have the web ACL that it has at the source.
-pub(super) async fn report_difference(
+/// Gives the stage of an HTTP or WebSocket API the source's web ACL, unless the cluster's operator
+/// has changed the association. An association that the source has removed is only reported.
+pub(super) async fn follow(
     run: &Run<'_>,
     item: &Item,
     place: &Place,
-    web_acl: &str,
+    wanted: Option<&str>,
 ) -> Result<()> {
-    if present(run, item, place).await?.as_deref() != Some(web_acl) {
-        let message = "The cluster's stage does not have the source's web ACL.";
-        item.report_all(Level::Warning, message, vec![web_acl.to_owned()], ADVICE);
-        run.add_findings(item);
+    let id = format!("{}/{}", place.id, text(&item.source["stageName"]));
+    // The stage's own findings are recorded, and later runs would repeat an outdated warning.
+    let about = Item::about("web ACL of stage", &id, "");
+    let warn = |message: &str, advice: &str| {
+        let details = wanted.into_iter().map(Into::into).collect();
+        about.report_all(Level::Warning, message, details, advice);
+        run.add_findings(&about);
+    };
+    let name = about.record_name();
+    let copied = run.records.get(&name).map(|record| record.target);
+    if wanted.is_none() && copied.is_none() {
+        return Ok(());
+    }
+    let is_new = item.target.is_none();
+    let present = if is_new {
+        None
+    } else {
+        web_acls::of_stage(run, &stage_arn(run, place, &item.source)).await?
+    };
+    let Some(wanted) = wanted else {
+        if present == copied {
+            let message = "The source's stage no longer has a web ACL, but the cluster's does.";
+            let advice =
+                "Run `aws wafv2 disassociate-web-acl` in the cluster if you do not need it.";
+            warn(message, advice);
+        }
+        return Ok(());
+    };
+    if present.as_deref() != Some(wanted) {
+        if !is_new && present != copied {
+            warn("The cluster's stage does not have the source's web ACL.", ADVICE);
+            return Ok(());
+        }
+        if !is_new {
+            let message = "The stage already serves callers, and gets the source's web ACL.";
+            let advice = "Check that the web ACL admits the cluster's callers.";
+            warn(message, advice);
+        }
+        if !run.options.dry_run {
+            associate(run, item, place, Some(wanted)).await?;
+        }
+    }
+    if !run.options.dry_run && copied.as_deref() != Some(wanted) {
+        let record = Record { target: wanted.to_owned(), ..Record::default() };
+        run.records.set(run.target, &name, Some(record)).await?;
     }
     Ok(())
 }

@@ -108,8 +108,8 @@ pub(super) async fn copy(
     for mut source in stages {
         run.renames.apply(&mut source);
         let (id, status) = (id(&source), take(&mut source, "lastDeploymentStatusMessage"));
-        let web_acl =
-            if place.is_rest() { Value::Null } else { take(&mut source, protection::MEMBER) };
+        let is_known = !place.is_rest() && source.get(protection::MEMBER).is_some();
+        let web_acl = is_known.then(|| take(&mut source, protection::MEMBER));
         let canary = source["canarySettings"]["deploymentId"]
             .as_str()
             .filter(|it| source["deploymentId"] != *it)
@@ -122,16 +122,7 @@ pub(super) async fn copy(
         item.has_local_change = item.target.as_ref().is_some_and(|it| deployments.is_local(it));
         report_undeployed(&item, canary, status.as_str());
         deployments.report_outdated(run, &item, place);
-        let is_due = web_acl.is_string() && protection::is_due(run, &item, place).await?;
-        let due_web_acl = web_acl.as_str().filter(|_| is_due);
-        run.sync(&item, async || write(run, &item, place, deployments, due_web_acl).await).await?;
-        let is_planned = is_due && run.options.dry_run;
-        if let Some(web_acl) = web_acl.as_str()
-            && item.target.is_some()
-            && !is_planned
-        {
-            protection::report_difference(run, &item, place, web_acl).await?;
-        }
+        sync(run, &item, place, deployments, web_acl.as_ref()).await?;
     }
     run.report_deleted(KIND, |id| present.contains_key(id));
     if run.options.dry_run { Ok(()) } else { auto_deploy::resume(run, place).await }
@@ -161,13 +152,32 @@ fn report_undeployed(item: &Item, canary: Option<String>, failure: Option<&str>)
     }
 }
 
-/// Creates or updates a stage. `web_acl` is for a stage of an HTTP or WebSocket API.
+/// Copies a stage if necessary. `web_acl` is [`protection::MEMBER`] of a stage of an HTTP or
+/// WebSocket API, which may have changed although the stage has not.
+async fn sync(
+    run: &Run<'_>,
+    item: &Item,
+    place: &Place,
+    deployments: &Deployments,
+    mut web_acl: Option<&Value>,
+) -> Result<()> {
+    let copy = async || write(run, item, place, deployments, web_acl.take()).await;
+    if run.sync(item, copy).await?
+        && let Some(web_acl) = web_acl
+    {
+        let followed = protection::follow(run, item, place, web_acl.as_str()).await;
+        item.check("The web ACL", followed)?;
+        run.add_findings(item);
+    }
+    Ok(())
+}
+
 async fn write(
     run: &Run<'_>,
     item: &Item,
     place: &Place,
     deployments: &Deployments,
-    web_acl: Option<&str>,
+    web_acl: Option<&Value>,
 ) -> Result<Value> {
     let (source, path) = (&item.source, place.stage(text(&item.source["stageName"])));
     if source["autoDeploy"] == true {
@@ -185,7 +195,7 @@ async fn write(
             let mut body =
                 members(source).filter(essential).map(|(name, it)| (name, it.clone())).collect();
             // Without a deployment, the stage serves nobody until it has its web ACL.
-            if web_acl.is_some() {
+            if web_acl.is_some_and(Value::is_string) {
                 take(&mut body, "deploymentId");
             }
             normalized(
@@ -202,8 +212,8 @@ async fn write(
         patch_rest_stage(&mut patch);
         patch.send(run, item, &path).await?;
     } else {
-        if web_acl.is_some() {
-            protection::associate(run, item, place, web_acl).await?;
+        if let Some(web_acl) = web_acl {
+            protection::follow(run, item, place, web_acl.as_str()).await?;
         }
         update_v2_stage(run, item, &path, &patch).await?;
         auto_deploy::forget(run, place, text(&source["stageName"])).await?;
