@@ -92,8 +92,8 @@ def test_a_sticky_grpc_group_keeps_its_defaults_in_an_update(one: Node) -> None:
     sticky = {"TargetGroupAttributes": [{"Key": "stickiness.enabled", "Value": "true"}]}
     stack.update({"Resources": pool({}, group | sticky)})
     assert stack.drifts() == {}
-    groups = one.client("elbv2").describe_target_groups()["TargetGroups"]
-    (found,) = [it for it in groups if it.get("ProtocolVersion") == "GRPC"]
+    groups = one.client("elbv2").describe_target_groups(TargetGroupArns=[stack.ids()["Group"]])
+    (found,) = [it for it in groups["TargetGroups"] if it.get("ProtocolVersion") == "GRPC"]
     assert (found["HealthCheckPath"], found["Matcher"]) == (
         "/AWS.ALB/healthcheck",
         {"GrpcCode": "12"},
