@@ -6,6 +6,7 @@
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 
@@ -18,6 +19,9 @@ const MAX_TOTAL: usize = 20_000;
 /// Maximum number of stages with failures, each of which keeps one error of either class.
 const MAX_STAGES: usize = MAX_TOTAL / 2;
 
+/// The number of failures that have been added.
+static ADDED: AtomicU64 = AtomicU64::new(0);
+
 /// The recent failures of one node. Clones share them.
 #[derive(Clone, Default)]
 pub struct RecentFailures(Arc<Mutex<HashMap<String, Stage>>>);
@@ -27,16 +31,24 @@ type Stage = [Class; 2];
 
 /// One queue for each kind of failure, oldest first. No queue is empty.
 #[derive(Default)]
-struct Class(Vec<VecDeque<Arc<Failure>>>);
+struct Class(Vec<VecDeque<KeptFailure>>);
+
+struct KeptFailure {
+    /// Orders the failures that arrived in the same millisecond.
+    number: u64,
+    failure: Arc<Failure>,
+}
 
 impl Class {
     fn push(&mut self, failure: Arc<Failure>) {
         let is_same_kind = |other: &Failure| {
             other.cause == failure.cause && other.response_type == failure.response_type
         };
-        match self.0.iter_mut().find(|queue| is_same_kind(&queue[0])) {
-            Some(queue) => queue.push_back(failure),
-            None => self.0.push(VecDeque::from([failure])),
+        let queue = self.0.iter_mut().find(|queue| is_same_kind(&queue[0].failure));
+        let kept = KeptFailure { number: ADDED.fetch_add(1, Ordering::Relaxed), failure };
+        match queue {
+            Some(queue) => queue.push_back(kept),
+            None => self.0.push(VecDeque::from([kept])),
         }
     }
 
@@ -45,8 +57,9 @@ impl Class {
         if self.0.iter().map(VecDeque::len).sum::<usize>() <= limit {
             return None;
         }
-        let queue = self.0.iter_mut().min_by_key(|it| (usize::MAX - it.len(), it[0].arrived))?;
-        let evicted = queue.pop_front();
+        let queue =
+            self.0.iter_mut().min_by_key(|it| (usize::MAX - it.len(), it[0].failure.arrived))?;
+        let evicted = queue.pop_front().map(|kept| kept.failure);
         if queue.len() < queue.capacity() / 4 {
             queue.shrink_to_fit();
         }
@@ -64,8 +77,12 @@ fn allowance(stages: usize) -> usize {
     (MAX_TOTAL / stages.max(1)).min(MAX_PER_STAGE) / 2
 }
 
-fn failures(stage: &Stage) -> impl Iterator<Item = &Arc<Failure>> {
+fn kept(stage: &Stage) -> impl Iterator<Item = &KeptFailure> {
     stage.iter().flat_map(|class| class.0.iter().flatten())
+}
+
+fn failures(stage: &Stage) -> impl Iterator<Item = &Arc<Failure>> {
+    kept(stage).map(|kept| &kept.failure)
 }
 
 impl RecentFailures {
@@ -89,12 +106,11 @@ impl RecentFailures {
     /// The failures of a stage, newest first.
     pub fn of_stage(&self, api: &str, stage: &str) -> Vec<Arc<Failure>> {
         let stages = self.0.lock();
-        let mut found: Vec<_> =
-            stages.get(&key(api, stage)).into_iter().flat_map(failures).cloned().collect();
+        let all = stages.get(&key(api, stage)).into_iter().flat_map(kept);
+        let mut found: Vec<_> = all.map(|it| (it.number, Arc::clone(&it.failure))).collect();
         drop(stages);
-        found.sort_by_key(|failure| failure.arrived);
-        found.reverse();
-        found
+        found.sort_by_key(|(number, failure)| (failure.arrived, *number));
+        found.into_iter().rev().map(|(_, failure)| failure).collect()
     }
 
     /// Finds a failure by either of its IDs. If callers have reused an ID, the newest one matches.
@@ -164,6 +180,16 @@ mod tests {
         assert_eq!((listed.len(), listed[0].arrived), (MAX_PER_STAGE, 1999));
         recent.retain(|_, stage| stage == "quiet");
         assert!(recent.find("0").is_some() && recent.find("1").is_none());
+    }
+
+    #[test]
+    fn failures_of_one_millisecond_keep_their_order() {
+        let recent = RecentFailures::default();
+        for status in [500, 403, 502, 404] {
+            add(&recent, 1, "live", status, "ANY");
+        }
+        let statuses: Vec<_> = recent.of_stage("a", "live").iter().map(|it| it.status).collect();
+        assert_eq!(statuses, [404, 502, 403, 500]);
     }
 
     #[test]
