@@ -122,6 +122,20 @@ def test_a_live_member_that_gets_no_changes_causes_a_warning(tmp_path):
         assert f"saved, but nodes [{late.number}] did not confirm" in done.stderr
 
 
+def test_a_new_plan_waits_for_all_members_only_if_it_enrolls_token_holders(tmp_path):
+    with nodes(tmp_path, 1, lambda _: IMPATIENT) as (leader,), contextlib.ExitStack() as stack:
+        late = Node(tmp_path, 2, leader.address("cluster"))
+        late.start("--learner", "--advertise", relay_to(late, stack, 1, 1000))
+        stack.callback(late.kill)
+        late.wait_ready()
+
+        late.relay.send_signal(signal.SIGSTOP)
+        for tags, waits in [({"token-holders": "9"}, True), ({}, False)]:
+            made = leader.client().create_usage_plan(name="plan", tags=tags)
+            warning = made["ResponseMetadata"]["HTTPHeaders"].get("x-turnpike-warning", "")
+            assert ("did not confirm" in warning) == waits
+
+
 def test_a_member_that_hangs_fails_no_update_of_the_usage(tmp_path):
     with nodes(tmp_path, 3, lambda _: IMPATIENT) as cluster:
         leader = leader_of(cluster)

@@ -11,14 +11,15 @@ use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::Control;
 use turnpike_control::wire::{Answer, Error, Input, Members, Page, operations};
 use turnpike_model::id::{ApiId, ApiKeyId, StageName, UsagePlanId};
-use turnpike_model::rest::{ApiStage, Quota, Throttle, UsagePlan};
-use turnpike_model::tags::TagHolder;
+use turnpike_model::rest::{ApiStage, Quota, TOKEN_HOLDERS_TAG, Throttle, UsagePlan};
+use turnpike_model::tags::{TagHolder, Tagged};
 
 /// AWS's message for a plan that there isn't.
 pub(super) const MISSING: &str = "Invalid Usage Plan ID specified";
 
 impl Target<'_> {
-    /// The stages must exist. The plan has no keys yet, so that there is no node to wait for.
+    /// The stages must exist. The plan has no keys yet, so the call waits for the other nodes only
+    /// if the plan enrolls token holders.
     pub(super) async fn create_usage_plan(&self) -> Result<Answer, Error> {
         let body = self.body;
         let now = self.control.clock.seconds();
@@ -47,7 +48,10 @@ impl Target<'_> {
         let (edit, _) =
             self.read(|documents| plan_stages::associate(documents, &[], &plan, Edit::new()))?;
         let edit = edit.create(&key, &plan).create(&keys::usage_plan_joined(&plan.id), &None);
-        self.commit(edit).await?;
+        let index = self.commit(edit).await?;
+        if plan.tag(TOKEN_HOLDERS_TAG).is_some() {
+            self.control.settle(index).await;
+        }
         self.warn_of_unused_enrollment(&plan.id);
         Ok(Answer::json(201, members(&plan, Shown::UnlessEmpty)))
     }
