@@ -1,5 +1,6 @@
 # Prometheus rules. docs/alerts.md has a runbook for each alert.
-# Summaries look up an API's name. As a label, the name would restart the alert after a rename.
+# Summaries look up the names of their subjects. As a label, a name would restart the alert after a
+# rename, and nodes of older releases do not export every name.
 groups:
   - name: turnpike-runbooks
     rules:
@@ -17,6 +18,27 @@ groups:
 
   - name: turnpike-cluster
     rules:
+      # A node that is cut off reports all others as down, so its view counts only if no node has a
+      # leader. A stopped learner is the normal result of scaling down.
+      - record: turnpike:members_down
+        expr: |
+          group by (namespace, job, node, address, kind) (
+            turnpike_cluster_member_down_info and on (namespace, job, instance) turnpike_cluster_has_leader == 1
+            or turnpike_cluster_member_down_info unless on (namespace, job) turnpike_cluster_has_leader == 1
+          )
+          unless on (namespace, job, node) turnpike_cluster_member_down_info{kind="learner",state="stopped"}
+      # Present for two minutes after a member starts, stops cleanly, joins or leaves. Each such change
+      # can reject a few requests, and a rolling restart would add them up to a page. Repeated starts
+      # of one node do not count, so that a crash loop cannot suppress an alert.
+      - record: turnpike:members_changing
+        expr: |
+          group by (namespace, job) (
+            changes(turnpike_cluster_members[2m]) > 0
+            or changes(turnpike_cluster_stopped_members[2m]) > 0
+            or time() - process_start_time_seconds < 2 * 60
+              and changes(process_start_time_seconds[15m]) <= 1
+              and on (namespace, job, instance) turnpike_build_info
+          )
       - alert: TurnpikeNoLeader
         expr: |
           max by (namespace, job) (turnpike_cluster_has_leader) == 0
@@ -25,7 +47,9 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.job }} has no leader and is rejecting changes"
+          summary: >-
+            {{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.job }} has no leader and is rejecting changes
+            {{- range printf `turnpike:members_down{namespace=%q,job=%q,kind="voter"}` $labels.namespace $labels.job | query | sortByLabel "node" }}; node {{ .Labels.node }} at {{ .Labels.address }} is down{{ end }}
           runbook: docs/alerts.md#turnpikenoleader
           runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikenoleader'
       - alert: TurnpikeCommitsStalled
@@ -33,9 +57,19 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.job }}: no commit for {{ $value | printf \"%.0f\" }} seconds while changes are pending"
+          summary: >-
+            {{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.job }}: no commit for {{ $value | printf "%.0f" }} seconds while changes are pending
+            {{- range printf `topk(1, turnpike_cluster_stalled_seconds{namespace=%q,job=%q})` $labels.namespace $labels.job | query }} on {{ .Labels.instance }}{{ end }}
           runbook: docs/alerts.md#turnpikecommitsstalled
           runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikecommitsstalled'
+      - alert: TurnpikeMemberDown
+        expr: turnpike:members_down
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "Node {{ $labels.node }} at {{ $labels.address }}, a {{ $labels.kind }} of {{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.job }}, is down"
+          runbook: docs/alerts.md#turnpikememberdown
+          runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikememberdown'
       - alert: TurnpikeQuorumAtRisk
         expr: |
           max by (namespace, job) (turnpike_cluster_live_members{kind="voter"})
@@ -44,7 +78,9 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.job }} will lose its quorum if one more voter fails"
+          summary: >-
+            {{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.job }} will lose its quorum if one more voter fails
+            {{- range printf `turnpike:members_down{namespace=%q,job=%q,kind="voter"}` $labels.namespace $labels.job | query | sortByLabel "node" }}; node {{ .Labels.node }} at {{ .Labels.address }} is down{{ end }}
           runbook: docs/alerts.md#turnpikequorumatrisk
           runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikequorumatrisk'
       - alert: TurnpikeVoterLost
@@ -54,7 +90,9 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} voter(s) in {{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.job }} have been down for an hour and still count toward the quorum"
+          summary: >-
+            {{ $value }} voter(s) in {{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.job }} have been down for an hour and still count toward the quorum
+            {{- range printf `turnpike:members_down{namespace=%q,job=%q,kind="voter"}` $labels.namespace $labels.job | query | sortByLabel "node" }}; node {{ .Labels.node }} at {{ .Labels.address }} is down{{ end }}
           runbook: docs/alerts.md#turnpikevoterlost
           runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikevoterlost'
       - alert: TurnpikeBackendDown
@@ -73,7 +111,9 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "A client certificate in {{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.job }} expires in {{ $value | humanizeDuration }}"
+          summary: >-
+            A client certificate in {{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.job }} expires in {{ $value | humanizeDuration }}
+            {{- range printf `bottomk(1, turnpike_expiring_certificate_timestamp_seconds{namespace=%q,job=%q,use="client"})` $labels.namespace $labels.job | query }}: {{ .Labels.name }}{{ end }}
           runbook: docs/alerts.md#turnpikecertificateexpires
           runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikecertificateexpires'
       - alert: TurnpikeListenerCertificateExpires
@@ -84,7 +124,9 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "A TLS certificate served by {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          summary: >-
+            A TLS certificate served by {{ $labels.instance }} expires in {{ $value | humanizeDuration }}
+            {{- range printf `bottomk(1, turnpike_expiring_certificate_timestamp_seconds{namespace=%q,job=%q,instance=%q,use="listener"})` $labels.namespace $labels.job $labels.instance | query }}: {{ .Labels.name }}{{ end }}
           runbook: docs/alerts.md#turnpikelistenercertificateexpires
           runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikelistenercertificateexpires'
       - alert: TurnpikeApplyLag
@@ -99,7 +141,8 @@ groups:
           runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikeapplylag'
       - alert: TurnpikeDiskFillsUp
         expr: |
-          predict_linear(turnpike_store_free_bytes[6h], 2 * 24 * 3600) < 0
+          predict_linear(turnpike_store_free_bytes[6h], 2 * 24 * 3600)
+            < (turnpike_store_reserve_bytes or 0 * turnpike_store_free_bytes)
           and turnpike_store_free_bytes < turnpike_store_free_bytes offset 6h
           and turnpike_store_free_bytes < turnpike_store_free_bytes offset 1h
         for: 1h
@@ -111,6 +154,7 @@ groups:
       - alert: TurnpikeDiskFull
         expr: |
           turnpike_store_free_bytes < 128 * 1024 * 1024
+          or turnpike_store_free_bytes < 2 * turnpike_store_reserve_bytes
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -119,22 +163,31 @@ groups:
           runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikediskfull'
       - alert: TurnpikeQuotaLeasesStarve
         expr: |
-          sum by (namespace, job, plan) (rate(turnpike_plan_requests_total{outcome="undecided"}[5m])) > 0
+          sum by (namespace, job, plan) (rate(turnpike_plan_requests_total{outcome="undecided"}[2m])) > 0
+            unless on (namespace, job) turnpike:members_changing
           or sum by (namespace, job) (turnpike_plans_cut_off) > 0
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "Nodes in {{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.job }} cannot report usage, and reject keys that have used their allowance"
+          summary: >-
+            Nodes in {{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.job }} cannot report usage
+            {{- with $labels.plan }} of the plan {{ range printf `topk(1, turnpike_plan_info{namespace=%q,job=%q,plan=%q})` $labels.namespace $labels.job . | query }}{{ .Labels.name }} {{ end }}({{ . }}){{ end }},
+            and reject keys that have used their allowance
+            {{- range printf `turnpike_plans_cut_off{namespace=%q,job=%q} > 0` $labels.namespace $labels.job | query | sortByLabel "instance" }}; {{ .Labels.instance }} is cut off{{ end }}
           runbook: docs/alerts.md#turnpikequotaleasesstarve
           runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikequotaleasesstarve'
       - alert: TurnpikeClusterRejectsCallers
         # A lost member causes such rejections for about ten seconds, which needs no operator.
         expr: |
           sum by (namespace, job, api, stage) (rate(turnpike_gateway_responses_total{type="CLUSTER_UNAVAILABLE"}[2m])) > 0
+          unless on (namespace, job) turnpike:members_changing
         for: 3m
         labels: {severity: critical}
         annotations:
-          summary: "Requests to {{ $labels.api }}/{{ $labels.stage }} are rejected within their limits, because cluster members are unreachable"
+          summary: >-
+            Requests to API
+            {{ range printf `topk(1, turnpike_api_info{namespace=%q,job=%q,api=%q})` $labels.namespace $labels.job $labels.api | query }}{{ .Labels.name }} {{ end }}({{ $labels.api }}/{{ $labels.stage }})
+            are rejected within their limits, because cluster members are unreachable
           runbook: docs/alerts.md#turnpikeclusterrejectscallers
           runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikeclusterrejectscallers'
       - alert: TurnpikeNodeRestarts
@@ -181,6 +234,31 @@ groups:
           summary: "The catalog of {{ with $labels.namespace }}{{ . }}/{{ end }}{{ $labels.job }} uses {{ $value | humanizePercentage }} of its memory budget"
           runbook: docs/alerts.md#turnpikecatalogfillsup
           runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikecatalogfillsup'
+      - alert: TurnpikeMemoryFillsUp
+        expr: |
+          max without (peers) (
+            label_replace(turnpike_peer_memory_bytes{peers="callers"} / turnpike_peer_memory_budget_bytes, "budget", "callers", "", "")
+            or label_replace(turnpike_bodies_bytes / turnpike_bodies_budget_bytes, "budget", "bodies", "", "")
+          ) > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory for {{ $labels.budget }} and may reject requests"
+          runbook: docs/alerts.md#turnpikememoryfillsup
+          runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikememoryfillsup'
+      - alert: TurnpikeSettingIgnored
+        # The delay lets a deployment tool create a pool after the stage that uses it.
+        expr: |
+          group by (namespace, job, resource) (
+            turnpike_ignored_setting_info
+            or label_replace(turnpike_web_acl_unenforced_rule_info, "resource", "web ACL $1", "web_acl", "(.+)")
+          )
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A setting has no effect: {{ $labels.resource }}"
+          runbook: docs/alerts.md#turnpikesettingignored
+          runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikesettingignored'
       - alert: TurnpikeNodeOverloaded
         expr: |
           rate(turnpike_shed_requests_total[2m]) > 0
@@ -246,6 +324,7 @@ groups:
   # The objective: over 30 days, 99.9% of each stage's requests complete without a 5xx status.
   - name: turnpike-errors
     rules:
+      # In these four ratios, a canary is the separate stage `{stage}/Canary`.
       - record: turnpike:errors:ratio_rate5m
         expr: |
           sum by (namespace, job, api, stage) (rate(turnpike_requests_total{status="5xx"}[5m]))
@@ -262,9 +341,70 @@ groups:
         expr: |
           sum by (namespace, job, api, stage) (rate(turnpike_requests_total{status="5xx"}[6h]))
           / sum by (namespace, job, api, stage) (rate(turnpike_requests_total[6h]))
-      - alert: TurnpikeErrorBudgetBurns
+      - record: turnpike:responses:rate
+        expr: sum by (namespace, job, api, stage, status) (rate(turnpike_requests_total[5m]))
+        labels: {window: 5m}
+      - record: turnpike:responses:rate
+        expr: sum by (namespace, job, api, stage, status) (rate(turnpike_requests_total[30m]))
+        labels: {window: 30m}
+      - record: turnpike:responses:rate
+        expr: sum by (namespace, job, api, stage, status) (rate(turnpike_requests_total[1h]))
+        labels: {window: 1h}
+      - record: turnpike:responses:rate
+        expr: sum by (namespace, job, api, stage, status) (rate(turnpike_requests_total[6h]))
+        labels: {window: 6h}
+      # A canary counts toward its stage's budget. The label `side` keeps the two apart until the sum.
+      - record: turnpike:stage_responses:rate
         expr: |
-          turnpike:errors:ratio_rate1h > 14.4 * 0.001 and turnpike:errors:ratio_rate5m > 14.4 * 0.001
+          sum without (side) (label_replace(
+            label_replace(turnpike:responses:rate, "side", "$1", "stage", "(.+)"),
+            "stage", "$1", "stage", "(.+)/Canary"
+          ))
+      - record: turnpike:stage_errors:ratio
+        expr: |
+          sum without (status) (turnpike:stage_responses:rate{status="5xx"})
+          / sum without (status) (turnpike:stage_responses:rate)
+      # Canaries whose errors the cluster ends by itself. A canary stays in this set until its errors
+      # have left the five-minute window. The decision covers a rollout that ends between two scrapes.
+      # With `on-failure=pause`, a failing canary keeps its traffic, so twenty errors end the exemption.
+      - record: turnpike:supervised_canaries
+        expr: |
+          label_replace(
+            group by (namespace, job, api, stage) (
+              last_over_time(turnpike_rollout_info[6m])
+              or last_over_time(turnpike:rollout_decisions:increase5m{action="rolled-back"}[2m])
+            ),
+            "stage", "$1/Canary", "stage", "(.+)"
+          )
+          unless on (namespace, job, api, stage) (
+            turnpike:responses:rate{window="1h",status="5xx"} * 3600 > 20
+            and on (namespace, job, api, stage)
+              label_replace(turnpike_rollout_info{state="paused"}, "stage", "$1/Canary", "stage", "(.+)")
+          )
+      # The error ratio of a stage's base or unsupervised canary, whichever is worse. One or two errors
+      # in an hour count only if they are at least half of the requests.
+      - record: turnpike:unsupervised_errors:ratio_rate5m
+        expr: |
+          max without (side) (label_replace(
+            label_replace(
+              turnpike:errors:ratio_rate5m > 0
+              and on (namespace, job, api, stage) (
+                turnpike:responses:rate{window="1h",status="5xx"} * 3600 > 2.5 or turnpike:errors:ratio_rate1h >= 0.5
+              )
+              unless turnpike:supervised_canaries,
+              "side", "$1", "stage", "(.+)"
+            ),
+            "stage", "$1", "stage", "(.+)/Canary"
+          ))
+      - alert: TurnpikeErrorBudgetBurns
+        # The last condition reports a broken manual canary whose share is too small to burn the budget.
+        expr: |
+          max without (window) (turnpike:stage_errors:ratio{window="5m"})
+          and (
+            min without (window) (turnpike:stage_errors:ratio{window=~"5m|1h"}) > 14.4 * 0.001
+              and turnpike:unsupervised_errors:ratio_rate5m > 14.4 * 0.001
+            or turnpike:unsupervised_errors:ratio_rate5m > 0.5
+          )
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -275,12 +415,12 @@ groups:
           runbook: docs/alerts.md#turnpikeerrorbudgetburns
           runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikeerrorbudgetburns'
       - alert: TurnpikeErrorBudgetBurns
-        # The last two conditions end the alert when the traffic stops, as it does for a canary
-        # after its rollback, or when the errors stop.
+        # The last two conditions end the alert when the traffic stops, or when the errors stop.
         expr: |
-          turnpike:errors:ratio_rate6h > 6 * 0.001 and turnpike:errors:ratio_rate30m > 6 * 0.001
-          and turnpike:errors:ratio_rate5m >= 0
-          and sum by (namespace, job, api, stage) (rate(turnpike_requests_total{status="5xx"}[10m])) > 0
+          max without (window) (turnpike:stage_errors:ratio{window="6h"}) > 6 * 0.001
+          and ignoring (window) turnpike:stage_errors:ratio{window="30m"} > 6 * 0.001
+          and ignoring (window) turnpike:stage_errors:ratio{window="5m"} >= 0
+          and ignoring (window) max_over_time(turnpike:stage_errors:ratio{window="5m"}[5m]) > 0
         for: 15m
         labels: {severity: warning}
         annotations:

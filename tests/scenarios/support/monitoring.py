@@ -27,12 +27,22 @@ def alerts():
     return [rule for group in groups for rule in group["rules"] if "alert" in rule]
 
 
+def promtool(rules, test, evaluation_interval, directory):
+    """Runs one of promtool's unit tests on the text of a rule file, and returns its failures."""
+    case = {"rule_files": ["rules.yaml"], "evaluation_interval": evaluation_interval}
+    (directory / "rules.yaml").write_text(rules)
+    (directory / "case.yaml").write_text(json.dumps(case | {"tests": [test]}))
+    command = ["promtool", "test", "rules", str(directory / "case.yaml")]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    return done.stdout + done.stderr if done.returncode else ""
+
+
 def panels(dashboard):
-    """What a dashboard's panels ask, by their titles."""
+    """The queries of a dashboard's panels, by `title: refId`."""
     return {
-        f"{panel['title']}: {target['legendFormat']}": target["expr"]
+        f"{panel['title']}: {target['refId']}": target["expr"]
         for panel in json.loads(dashboard.read_text())["panels"]
-        for target in panel["targets"]
+        for target in panel.get("targets", [])
     }
 
 
