@@ -26,6 +26,7 @@ use crate::raft::{Command, Outcome};
 use crate::read::ReadError;
 use crate::roster::{self, MemberState, Roster};
 use crate::settled::{self, Settled};
+use crate::space;
 use crate::token::{JoinToken, JoinTokenError};
 use crate::transaction::{Committed, Condition, RESTORE_MARKER, TransactError, Transaction};
 use crate::upgrade;
@@ -263,6 +264,11 @@ impl Cluster {
     /// Whether the cluster can commit changes, and the measured delays. No other node is asked.
     pub fn health(&self) -> Health {
         health::health(&self.inner)
+    }
+
+    /// The free bytes on this node's disk, and the number below which it rejects changes.
+    pub fn disk_space(&self) -> (u64, u64) {
+        (self.inner.disk.free(), space::required(&self.inner))
     }
 
     /// The time to add to a timeout that is meant for a local network and covers a commit or a

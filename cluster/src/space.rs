@@ -48,12 +48,15 @@ pub(crate) fn check(inner: &Inner) -> Result<(), NoSpace> {
     if now < *inner.ample_until.lock() {
         return Ok(());
     }
-    // The next snapshot is written beside the last one.
-    let wanted = inner.reserve.saturating_add(inner.disk.size(SNAPSHOT));
-    if spare(inner, wanted)? >= AMPLE {
+    if spare(inner, required(inner))? >= AMPLE {
         *inner.ample_until.lock() = now + AMPLE_TIME;
     }
     Ok(())
+}
+
+/// The free bytes that new writes need. The next snapshot is written beside the last one.
+pub(crate) fn required(inner: &Inner) -> u64 {
+    inner.reserve.saturating_add(inner.disk.size(SNAPSHOT))
 }
 
 /// Checks whether this node has space for a command.

@@ -84,8 +84,8 @@ impl Acceptor {
             Shedder::start(shed_delay, turnpike_observe::process::thread_cpu_time, count_shed);
         }
         let (read, budget) = match role.serves_apis() {
-            true => (CALLERS, &shared.memory.callers),
-            false => (OPERATORS, &shared.memory.operators),
+            true => (CALLERS, &shared.figures.memory.callers),
+            false => (OPERATORS, &shared.figures.memory.operators),
         };
         memory::install(budget.clone());
         let listener =

@@ -29,6 +29,7 @@ use turnpike_waf::{Activity, Geo};
 
 use super::figures::Figures;
 use super::listeners::Sockets;
+use super::memory::Budgets;
 use super::shutdown::Signals;
 use super::telemetry::Telemetry;
 use super::{Backends, Config, Error, Options, backends, request_traces, service_proxy, stages};
@@ -131,13 +132,14 @@ impl DataPlane {
     pub(super) fn figures(
         &self,
         recorder: Recorder,
-        cluster: &Cluster,
+        memory: &Budgets,
         catalog: &Catalog,
         clock: &Clock,
     ) -> Figures {
         Figures {
             recorder,
-            cluster: cluster.clone(),
+            memory: memory.clone(),
+            cluster: catalog.cluster().clone(),
             catalog: catalog.clone(),
             clock: clock.clone(),
             directory: self.directory.clone(),

@@ -1,7 +1,6 @@
 //! Metrics that are looked up rather than counted: those of the cluster, the store, the process and
 //! the client certificates.
 
-use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::time::Duration;
 
@@ -9,18 +8,17 @@ use actix_web::{HttpRequest, HttpResponse};
 use futures_util::stream;
 use rustix::process::{Resource, getrlimit};
 use turnpike_catalog::{Catalog, keys};
-use turnpike_cluster::{Cluster, Metrics, Role, RosterEntry};
+use turnpike_cluster::{Cluster, MemberState, Metrics, Role, RosterEntry};
 
-use super::backend_metrics;
+use super::memory::Budgets;
+use super::{backend_metrics, client_certificates};
 use turnpike_events::mapping::Mapping;
 use turnpike_http::usage;
-use turnpike_identity::certificate::{Facts, read_chain};
-use turnpike_model::arn;
 use turnpike_model::id::{ApiId, FunctionName, UsagePlanId};
 use turnpike_observe::clock::Clock;
-use turnpike_observe::log_event::is_control;
 use turnpike_observe::recorder::{Format, Recorder, Subject};
 use turnpike_observe::{metrics, process};
+use turnpike_rollouts::OpenRollout;
 use turnpike_traffic::balancers::Balancers;
 use turnpike_traffic::stage::{Directory, WebAcls};
 use turnpike_traffic::websocket::Registry;
@@ -29,6 +27,8 @@ use turnpike_traffic::websocket::Registry;
 const REFRESH: Duration = Duration::from_secs(5);
 /// Number of refreshes between removals of series, for a node whose metrics nobody collects.
 const REFRESHES_PER_REMOVAL: u32 = 12;
+/// Time for which a deployment is exported, in seconds. Prometheus keeps the older ones.
+const DEPLOYMENT_SHOWN: i64 = 3600;
 
 /// The node's metrics, and what they are about.
 #[derive(Clone)]
@@ -41,6 +41,7 @@ pub(super) struct Figures {
     pub(super) connections: Registry,
     pub(super) balancers: Balancers,
     pub(super) web_acls: WebAcls,
+    pub(super) memory: Budgets,
 }
 
 impl Figures {
@@ -69,7 +70,10 @@ impl Figures {
         };
         process::record();
         record_node();
-        self.record_api_names();
+        self.record_names();
+        self.record_deployments();
+        self.record_down_members();
+        self.memory.record_limits();
         self.recorder.set_info(metrics::WEB_ACL_UNENFORCED, self.web_acls.unenforced());
         metrics::gauge_of(metrics::CATALOG_MEMORY).set(self.catalog.memory() as f64);
         metrics::gauge_of(metrics::CATALOG_BUDGET).set(self.catalog.budget() as f64);
@@ -83,19 +87,51 @@ impl Figures {
         HttpResponse::Ok().content_type(kind).streaming(stream::iter(pieces))
     }
 
-    /// Publishes the current name of each API.
-    fn record_api_names(&self) {
+    /// The rollouts in progress.
+    pub(super) fn open_rollouts(&self) -> Vec<OpenRollout> {
+        let stages = self.directory.stages().into_iter().filter(|stage| stage.canary.is_some());
+        stages.filter_map(|it| OpenRollout::of(&self.catalog, &it.api, &it.name)).collect()
+    }
+
+    /// Publishes the recent deployments and the rollouts in progress.
+    fn record_deployments(&self) {
+        let first = self.clock.seconds() - DEPLOYMENT_SHOWN;
+        let recent = self.directory.stages().into_iter().filter_map(|stage| {
+            let since = stage.latest_deployment.as_ref()?.since.filter(|time| *time >= first)?;
+            Some((vec![stage.api.to_string(), stage.name.to_string()], since as f64))
+        });
+        self.recorder.set_all(metrics::STAGE_DEPLOYED, recent);
+        let labels = |it: OpenRollout| {
+            vec![it.api.to_string(), it.stage.to_string(), it.progress.as_str().to_owned()]
+        };
+        self.recorder.set_info(metrics::ROLLOUT_INFO, self.open_rollouts().into_iter().map(labels));
+    }
+
+    fn record_down_members(&self) {
+        let labels = |member: &RosterEntry| {
+            let address = self.cluster.address_of(member.id).unwrap_or_default();
+            let kind = if member.is_voter { "voter" } else { "learner" };
+            vec![member.id.to_string(), address, kind.into(), member.state.as_str().into()]
+        };
+        let roster = self.cluster.roster();
+        let down = roster.members().iter().filter(|it| it.state != MemberState::Serving);
+        self.recorder.set_info(metrics::MEMBER_DOWN, down.map(labels));
+    }
+
+    /// Publishes the current name of each API and usage plan.
+    fn record_names(&self) {
         let (rest, others) = self.catalog.read(|documents| {
             let rest = documents.piece(&keys::rest_apis(), None, usize::MAX);
             (rest, documents.piece(&keys::apis(), None, usize::MAX))
         });
         let rest = rest.iter().filter_map(|api| api.read().ok()).map(|api| (api.id, api.name));
         let others = others.iter().filter_map(|api| api.read().ok()).map(|api| (api.id, api.name));
-        // Alerts copy the name into messages for terminals and chats.
-        let labels = |(id, name): (ApiId, String)| {
-            vec![id.to_string(), name.replace(is_control, "\u{fffd}")]
-        };
+        let labels = |(id, name): (ApiId, String)| vec![id.to_string(), name];
         self.recorder.set_info(metrics::API_INFO, rest.chain(others).map(labels));
+        let plans = self.catalog.pick_all(&keys::usage_plans());
+        let plans = plans.iter().filter_map(|plan| plan.read().ok());
+        self.recorder
+            .set_info(metrics::PLAN_INFO, plans.map(|it| vec![it.id.to_string(), it.name]));
     }
 
     /// Removes the series of what was deleted some time ago.
@@ -150,6 +186,7 @@ pub(super) fn record(cluster: &Cluster) {
     set(metrics::DOCUMENTS, figures.documents);
     set(metrics::DISK, figures.disk_bytes);
     set(metrics::FREE, figures.free_bytes);
+    set(metrics::RESERVE, cluster.disk_space().1);
     set(metrics::HAS_LEADER, figures.has_leader.into());
     metrics::gauge_of(metrics::STALLED).set(health.stalled.unwrap_or_default().as_secs_f64());
     metrics::gauge_of(metrics::SYNC).set(health.sync.unwrap_or_default().as_secs_f64());
@@ -196,29 +233,8 @@ fn role(figures: &Metrics) -> &'static str {
     }
 }
 
-/// The expiry times of the ACM certificates that stages present to backends.
-fn acm_expiries(catalog: &Catalog) -> impl Iterator<Item = i64> {
-    let used = catalog.read(|documents| {
-        // Most clusters have no certificates, and need no walk through their stages.
-        if !documents.has_at_least(&keys::certificates(), 1) {
-            return Vec::new();
-        }
-        let uses = documents.certificate_uses(":certificate/").unwrap_or_default();
-        let ids: BTreeSet<_> =
-            uses.iter().filter_map(|it| arn::certificate_id(&it.certificate)).collect();
-        ids.into_iter().filter_map(|id| documents.pick(&keys::certificate(id))).collect()
-    });
-    used.into_iter().filter_map(|document| {
-        let chain = read_chain(document.read().ok()?.body.as_bytes()).ok()?;
-        Some(Facts::read(chain.first()?)?.not_after)
-    })
-}
-
 /// Shows when the first client certificate expires.
 fn record_certificates(catalog: &Catalog) {
-    let certificates = catalog.read(|documents| documents.list(&keys::client_certificates()));
-    let expiries = certificates.into_iter().flatten().map(|stored| stored.value.expires);
-    let first =
-        expiries.chain(acm_expiries(catalog)).min().map_or(f64::INFINITY, |seconds| seconds as f64);
-    metrics::gauge_of(metrics::CERTIFICATE_EXPIRY).set(first);
+    let first = client_certificates::expiries(catalog).into_iter().map(|(_, time)| time).min();
+    metrics::gauge_of(metrics::CERTIFICATE_EXPIRY).set(first.map_or(f64::INFINITY, |it| it as f64));
 }

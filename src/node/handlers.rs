@@ -132,7 +132,7 @@ impl Role {
 
 /// The threads that serve the control plane, the console and the node's own endpoints.
 pub(super) fn control_threads(shared: Shared) -> ControlThreads {
-    ControlThreads::new(shared.memory.operators.clone(), move || {
+    ControlThreads::new(shared.figures.memory.operators.clone(), move || {
         let shared = shared.clone();
         Box::pin(async move {
             let client = Rc::new(shared.control.aws.client());

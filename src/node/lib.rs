@@ -9,6 +9,7 @@ mod audit;
 mod backend_metrics;
 mod backends;
 mod backups;
+mod client_certificates;
 mod clocks;
 mod config;
 mod console;
@@ -37,6 +38,7 @@ mod portal_calls;
 mod portal_host;
 mod portal_threads;
 mod portals;
+mod problems;
 mod proxies;
 mod rehearsals;
 mod relay;
@@ -61,6 +63,7 @@ use std::time::Duration;
 
 use actix::Arbiter;
 use futures_util::future::LocalBoxFuture;
+use problems::{ProblemSources, Problems};
 use tokio::time::{Instant, timeout_at};
 use turnpike_apigateway::mistakes::MistakeFinder;
 use turnpike_cluster::Cluster;
@@ -194,13 +197,15 @@ impl Node {
         let reach = reach((&config, &settings), &catalog, &clock, &plane, &iam, &ports).await?;
         let control = control(catalog, &clock, iam, &reach, &plane, settings);
         let (control, stacks) = services::add(control, &config, &reach, &plane, &options, admin);
+        let sources = sources(&plane, recorder, &ports, &control, &options);
         let shared = Shared {
             rehearsals: Default::default(),
             management: plane.management(&config, &owner(&config, &options)),
             service: service(&config, &cluster, &plane.connections, &clock),
             connection_limiter: plane.connection_limiter(&config),
-            monitor: plane.monitor(&cluster, &clock),
-            figures: plane.figures(recorder, &cluster, &control.catalog, &clock),
+            monitor: sources.monitor.clone(),
+            figures: sources.figures.clone(),
+            problems: Problems::start(sources, control.audit.clone()),
             metrics: plane.telemetry.metrics.clone(),
             control,
             stacks,
@@ -214,7 +219,6 @@ impl Node {
             reach,
             rollouts: plane.rollouts,
             undeployed: Default::default(),
-            mistakes: MistakeFinder::new(&options.mistakes),
             plans: plane.plans,
             registry: plane.connections,
             resumable: plane.resumable,
@@ -225,7 +229,6 @@ impl Node {
             console: config.console.clone(),
             admin_port: admin.port(),
             reporter,
-            memory: ports.memory.clone(),
         };
         let opened = open(ports, &shared, &config, &options, plane.orphans);
         let (servers, addresses, events) = or_close(opened, &shared.plans).await?;
@@ -373,6 +376,22 @@ async fn reach(
     or_close(data_plane::reach(setup, catalog, clock, plane, iam, sockets), &plane.plans).await
 }
 
+/// The node's records of requests, its metrics, and the other sources of problems.
+fn sources(
+    plane: &DataPlane,
+    recorder: Recorder,
+    sockets: &listeners::Sockets,
+    Control { catalog, clock, .. }: &Control,
+    options: &Options,
+) -> ProblemSources {
+    ProblemSources {
+        figures: plane.figures(recorder, &sockets.memory, catalog, clock),
+        monitor: plane.monitor(catalog.cluster(), clock),
+        mistakes: MistakeFinder::new(&options.mistakes),
+        tls: sockets.tls.clone(),
+    }
+}
+
 /// Gives up this node's allowances if a step of its start has failed.
 async fn or_close<T>(step: Result<T, Error>, plans: &PlanRegistry) -> Result<T, Error> {
     if step.is_err() {
@@ -391,6 +410,7 @@ fn open(
 ) -> Result<(listeners::Servers, Addresses, events::Events), Error> {
     start_tasks(shared, config, orphans);
     let (servers, addresses) = listeners::serve(sockets, shared.clone(), config, options)?;
+    shared.problems.refresh_metrics();
     shared.service.begin();
     let events = events::Events::start(shared);
     shared.cluster.handlers_registered();

@@ -59,7 +59,7 @@ pub(super) struct Sockets {
     /// The service proxy's, if the node runs functions.
     proxy: Option<TcpListener>,
     /// The settings of listeners with TLS.
-    tls: Option<Arc<tls::Settings>>,
+    pub(super) tls: Option<Arc<tls::Settings>>,
     /// The memory for their peers.
     pub(super) memory: Budgets,
 }

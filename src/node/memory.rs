@@ -42,6 +42,15 @@ impl Budgets {
             }),
         }
     }
+
+    /// Publishes the limits as metrics.
+    pub(super) fn record_limits(&self) {
+        for (peers, budget) in [("callers", &self.callers), ("operators", &self.operators)] {
+            let gauge = metrics::gauge_with_label(metrics::PEER_MEMORY_BUDGET, peers.to_owned());
+            gauge.set(budget.capacity() as f64);
+        }
+        metrics::gauge_of(metrics::BODIES_BUDGET).set(self.callers.bodies().1 as f64);
+    }
 }
 
 /// The catalog's budget, in bytes.

@@ -2,14 +2,13 @@
 
 use std::sync::Arc;
 
-use turnpike_apigateway::mistakes::MistakeFinder;
 use turnpike_cluster::Cluster;
 
 use super::departure::Departure;
 use super::encryption::Encryption;
 use super::feeds::Feeds;
 use super::figures::Figures;
-use super::memory::Budgets;
+use super::problems::Problems;
 use super::rehearsals::Rehearsals;
 use super::service::Service;
 use turnpike_apigateway::undeployed::Undeployed;
@@ -42,8 +41,7 @@ pub(super) struct Shared {
     pub(super) reach: Reach,
     pub(super) rollouts: Rollouts,
     pub(super) undeployed: Undeployed,
-    /// Lists the settings that are probably mistaken.
-    pub(super) mistakes: MistakeFinder,
+    pub(super) problems: Problems,
     pub(super) metrics: turnpike_cloudwatch::Metrics,
     pub(super) figures: Figures,
     /// Keys and usage plans.
@@ -64,7 +62,6 @@ pub(super) struct Shared {
     /// The port at which the console is served without TLS.
     pub(super) admin_port: u16,
     pub(super) reporter: super::reports::Reporter,
-    pub(super) memory: Budgets,
 }
 
 impl Shared {

@@ -20,7 +20,7 @@ pub mod mistakes;
 pub mod openapi;
 mod own_tags;
 mod publication;
-mod readers;
+pub mod readers;
 mod retention;
 mod rollout_end;
 pub mod sales;

@@ -1,4 +1,4 @@
-//! Decides who may see a comparison of a whole API.
+//! Decides who may see a comparison or a summary of a whole API.
 
 use turnpike_catalog::keys;
 use turnpike_control::Control;
@@ -20,7 +20,7 @@ pub(crate) fn may_read(control: &Control, caller: &Caller, api: &ApiId) -> bool 
 }
 
 /// Rejects a caller who may not read the whole API. Returns the revision of the API's document.
-pub(crate) fn authorize(control: &Control, caller: &Caller, api: &ApiId) -> Result<u64, Error> {
+pub fn authorize(control: &Control, caller: &Caller, api: &ApiId) -> Result<u64, Error> {
     let (collection, lists, revision, name, tags) = control.catalog.read(|documents| {
         if let Some(it) = documents.get(&keys::rest_api(api))? {
             return Ok(("restapis", REST_LISTS, it.revision, it.value.name, it.value.tags));
@@ -38,6 +38,7 @@ pub(crate) fn authorize(control: &Control, caller: &Caller, api: &ApiId) -> Resu
     Ok(revision)
 }
 
-pub(crate) fn not_found(api: &ApiId) -> Error {
+/// The error for an API that does not exist.
+pub fn not_found(api: &ApiId) -> Error {
     Error::not_found(format!("Invalid API identifier specified {api}"))
 }

@@ -38,13 +38,20 @@ pub(super) enum Permission {
     Service(&'static str),
     /// None: the handler, or each operation that it calls, authorizes the caller.
     Delegated,
+    /// Like `Delegated`, by this node's copy of the policies.
+    DelegatedStatus,
 }
 
 impl Permission {
+    /// Whether the route responds from this node's copy of the catalog, without catching up.
+    fn is_local(self) -> bool {
+        matches!(self, Self::Status(_) | Self::DelegatedStatus)
+    }
+
     pub(super) fn action(self) -> Option<&'static str> {
         match self {
             Self::Status(action) | Self::Read(action) | Self::Audited(action) => Some(action),
-            Self::Service(_) | Self::Delegated => None,
+            Self::Service(_) | Self::Delegated | Self::DelegatedStatus => None,
         }
     }
 
@@ -163,7 +170,8 @@ pub(super) async fn serve(
         Permission::Status(_)
         | Permission::Read(_)
         | Permission::Service(_)
-        | Permission::Delegated => None,
+        | Permission::Delegated
+        | Permission::DelegatedStatus => None,
     };
     let response = control.audited((&call, id), audited, work).await;
     response.unwrap_or_else(|error| listener::respond(error.answer().of_request(id)))
@@ -183,8 +191,7 @@ async fn for_call(
         control = control.on_fork(fork);
     }
     // `check` has caught up for every caller but the root user.
-    if !matches!(permission, Permission::Status(_))
-        && (control.needs_identities(call) || control.try_to_catch_up().await)
+    if !permission.is_local() && (control.needs_identities(call) || control.try_to_catch_up().await)
     {
         let (catalog, flag) = control.catalog.caught_up();
         (control.catalog, caught_up) = (catalog, Some(flag));
@@ -199,7 +206,7 @@ async fn check(
     permission: Permission,
     is_upload: bool,
 ) -> Result<(Caller, Option<String>), Error> {
-    if !matches!(permission, Permission::Status(_)) {
+    if !permission.is_local() {
         control.catch_up(call).await?;
     }
     let (caller, hash) = match is_upload {

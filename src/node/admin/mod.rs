@@ -2,6 +2,7 @@
 
 mod routes;
 
+mod api_summary;
 mod layers;
 mod logs;
 mod members;

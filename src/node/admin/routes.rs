@@ -7,8 +7,10 @@ use serde_json::json;
 
 use super::guard::Context;
 use super::guard::Handler::{self, Buffered, Download, Feed, Live, Upload};
-use super::guard::Permission::{self, Audited, Delegated, Read, Service, Status};
-use super::{deployments, layers, logs, members, rehearsal, rollouts, templates, traces};
+use super::guard::Permission::{self, Audited, Delegated, DelegatedStatus, Read, Service, Status};
+use super::{
+    api_summary, deployments, layers, logs, members, rehearsal, rollouts, templates, traces,
+};
 use crate::service::Order;
 use crate::shared::Shared;
 use crate::{
@@ -89,8 +91,10 @@ pub(super) const ROUTES: &[Route] = &[
     Public(Place::Listener, "/health/ready", |_, _, it| {
         Box::pin(ready(health::ready(it.service.is_ready(), &it.cluster)))
     }),
-    Public(Place::Metrics, "/metrics",
-        |request, _, it| Box::pin(ready(it.figures.page(&request, it.monitor.tracer.is_some())))),
+    Public(Place::Metrics, "/metrics", |request, _, it| {
+        it.problems.refresh_metrics();
+        Box::pin(ready(it.figures.page(&request, it.monitor.tracer.is_some())))
+    }),
     Public(Place::Metrics, "/runbooks", |_, _, _| Box::pin(ready(runbooks::page()))),
     // The path of a signal contains its own credential.
     Public(Place::Control, "/_signals/{rest:.*}", |request, payload, it| {
@@ -132,10 +136,14 @@ pub(super) const ROUTES: &[Route] = &[
     Signed(Post, "/_turnpike/cluster/restore", Audited("RestoreBackup"),
         Upload(|it, body, hash| Box::pin(backups::receive(&it.shared, &it.call, body, hash)))),
 
+    Signed(Get, "/_turnpike/problems", DelegatedStatus,
+        Buffered(|it| Box::pin(it.shared.problems.show(&it.shared.control, &it.caller)))),
+    Signed(Get, "/_turnpike/apis/{api}", DelegatedStatus,
+        Buffered(|it| Box::pin(api_summary::show(it)))),
     Signed(Get, "/_turnpike/activity", Status("GetActivity"),
         Live(|it| Box::pin(async { Ok(activity::answer(&it.shared.metrics).await) }))),
     Signed(Get, "/_turnpike/warnings", Read("GetWarnings"),
-        Buffered(|it| Box::pin(it.shared.mistakes.list(&it.shared.control.catalog)))),
+        Buffered(|it| Box::pin(it.shared.problems.mistakes().list(&it.shared.control.catalog)))),
     Signed(Get, "/_turnpike/web-acls", Service("wafv2:GetWebACL"),
         Buffered(|it| Box::pin(async { wafv2::status(&it.shared.control).await }))),
     Signed(Get, "/_turnpike/web-acls/{name}/counted", Delegated,

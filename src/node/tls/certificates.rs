@@ -37,9 +37,9 @@ const MAX_NOTICE: i64 = 7 * 24 * 3600;
 
 /// When a certificate's renewal is overdue and when it expires, in seconds since 1970.
 #[derive(Clone, Copy)]
-pub(super) struct Deadlines {
-    pub(super) overdue: i64,
-    pub(super) expires: i64,
+pub(crate) struct Deadlines {
+    pub(crate) overdue: i64,
+    pub(crate) expires: i64,
 }
 
 impl Deadlines {

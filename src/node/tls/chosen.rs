@@ -90,10 +90,10 @@ impl Chosen {
         Some((Arc::clone(&found.key), found.names.iter().any(|name| name == host)))
     }
 
-    /// The earliest deadlines of the certificates.
-    pub(super) fn first_expiry(&self) -> Option<Deadlines> {
+    /// The deadlines of each certificate, by the name of its file.
+    pub(super) fn expiries(&self) -> Vec<(String, Deadlines)> {
         let deadlines = |it: &Certificate| Deadlines { overdue: it.overdue, expires: it.expires };
-        self.current.read().files.values().map(deadlines).reduce(Deadlines::earliest)
+        self.current.read().files.iter().map(|(name, it)| (name.clone(), deadlines(it))).collect()
     }
 
     /// Reads the directory again if it has changed. Where something is wrong with a certificate,

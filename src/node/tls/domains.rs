@@ -20,6 +20,7 @@ use super::clients::TrustedClients;
 use super::policies::Policy;
 use turnpike_catalog::{Catalog, Document, EncodedDocument, Error, Sealed, keys};
 use turnpike_identity::certificate::{Facts, read_chain, with_stored_key};
+use turnpike_mapping::path;
 use turnpike_model::arn;
 use turnpike_model::portal_site::PortalDomain;
 use turnpike_model::rest::{Certificate, DomainName};
@@ -140,12 +141,14 @@ impl Domains {
         }
     }
 
-    /// The earliest deadlines of all certificates.
-    pub(super) fn first_expiry(&self) -> Option<Deadlines> {
+    /// The deadlines of each domain name's certificate.
+    pub(super) fn expiries(&self) -> Vec<(String, Deadlines)> {
+        fn named(it: &EncodedDocument<impl Document + Into<Wanted>>) -> Option<(String, Wanted)> {
+            Some((path::decoded(it.name()).into_owned(), it.read().ok()?.into()))
+        }
         let all = self.catalog.pick_all(&keys::domain_names());
         let portals = self.catalog.pick_all(&keys::portal_domains());
-        let portals = portals.iter().filter_map(|it| it.read().ok().map(Wanted::from));
-        let all = all.iter().filter_map(|it| it.read().ok().map(Wanted::from)).chain(portals);
+        let all = all.iter().filter_map(named).chain(portals.iter().filter_map(named));
         let expiry = |domain: Wanted| {
             let pem = domain.certificates.iter().find_map(|it| match &it.uploaded {
                 Some(pem) => Some(pem.clone()),
@@ -156,7 +159,7 @@ impl Domains {
             });
             Some(Deadlines::of(&Facts::read(read_chain(pem?.as_bytes()).ok()?.first()?)?))
         };
-        all.filter_map(expiry).reduce(Deadlines::earliest)
+        all.filter_map(|(name, domain)| Some((name, expiry(domain)?))).collect()
     }
 
     /// The domain name for a host: its own, or the wildcard that covers it.

@@ -5,7 +5,7 @@ pub mod certificates;
 mod chosen;
 mod clients;
 mod domains;
-mod expiry;
+pub(crate) mod expiry;
 mod handshakes;
 mod missing;
 mod policies;
@@ -51,7 +51,7 @@ pub(super) fn start(directory: Option<Option<&Path>>) -> Result<Option<Arc<Setti
     // Clients resume sessions without the node remembering them.
     config.ticketer = Ticketer::new()?;
     if let Some(files) = &files {
-        expiry::set(files.first_expiry().into_iter());
+        expiry::set(files.expiries().iter());
         tasks::spawn_local(Arc::clone(files).follow());
     }
     Ok(Some(Arc::new(Settings::new(config, files))))

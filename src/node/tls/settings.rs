@@ -6,19 +6,18 @@ use std::sync::{Arc, OnceLock};
 use rustls::ServerConfig;
 use rustls::server::ClientHello;
 
+use super::certificates::Deadlines;
 use super::chosen::Chosen;
 use super::domains::Domains;
-use super::expiry::report;
 use crate::acme;
 use turnpike_catalog::Catalog;
-use turnpike_observe::tasks;
 use turnpike_traffic::execute::Owner;
 use turnpike_traffic::stage::DomainNames;
 
 /// The sources of domain names' settings.
 struct Served {
     catalog: Catalog,
-    domains: Arc<Domains>,
+    domains: Domains,
     names: DomainNames,
     owner: Arc<Owner>,
 }
@@ -46,8 +45,7 @@ impl Settings {
             );
         }
         self.domains.get_or_init(|| {
-            let domains = Arc::new(Domains::new(catalog.clone(), self.files.clone()));
-            tasks::spawn_local(report(self.files.clone(), Arc::clone(&domains)));
+            let domains = Domains::new(catalog.clone(), self.files.clone());
             Served {
                 catalog: catalog.clone(),
                 domains,
@@ -55,6 +53,16 @@ impl Settings {
                 owner: Arc::clone(owner),
             }
         });
+    }
+
+    /// The deadlines of the certificates from files, by the files' names.
+    pub(crate) fn file_expiries(&self) -> Vec<(String, Deadlines)> {
+        self.files.as_ref().map(|files| files.expiries()).unwrap_or_default()
+    }
+
+    /// The deadlines of the domain names' certificates. It blocks.
+    pub(crate) fn domain_expiries(&self) -> Vec<(String, Deadlines)> {
+        self.domains.get().map(|served| served.domains.expiries()).unwrap_or_default()
     }
 
     /// The settings for a client, by the host that it asks for and by its network.

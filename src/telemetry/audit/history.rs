@@ -27,6 +27,8 @@ const MAX_OF_STRANGERS: usize = 20;
 pub(crate) const PATIENCE: Duration = Duration::from_secs(1);
 /// Number of events that are read under one lock.
 const PIECE: usize = 1000;
+/// Maximum number of events that [`Audit::last_change`] searches.
+const MAX_SEARCHED: usize = 10_000;
 
 /// Records events, and looks them up. Cheap to clone.
 #[derive(Clone)]
@@ -55,6 +57,11 @@ pub(crate) struct Completed {
     /// By their names.
     pub(crate) events: Mutex<BTreeMap<String, Event>>,
     pub(crate) added: Notify,
+}
+
+/// What the names of the events before a second come behind.
+fn names_before(second: i64) -> String {
+    Event::names_until((second.max(0) as u64).saturating_mul(1_000_000).saturating_sub(1))
 }
 
 impl Audit {
@@ -146,11 +153,8 @@ impl Audit {
         &self,
         Lookup { range, attribute, after, limit }: &Lookup,
     ) -> Result<Vec<Event>, Error> {
-        let until = |second: i64| {
-            Event::names_until((second.max(0) as u64).saturating_mul(1_000_000).saturating_sub(1))
-        };
-        let (first, end) =
-            (after.clone().unwrap_or_else(|| until(range.1.saturating_add(1))), until(range.0));
+        let first = after.clone().unwrap_or_else(|| names_before(range.1.saturating_add(1)));
+        let end = names_before(range.0);
         // Read first: an event leaves this set only after the catalog has it.
         let (mut completed, mut found) = (self.uncommitted(), Vec::new());
         for has_committed in [true, false] {
@@ -167,6 +171,19 @@ impl Audit {
         found.sort_by_cached_key(Event::name);
         found.truncate(*limit);
         Ok(found.into_iter().map(|it| completed.remove(&it.name()).unwrap_or(it)).collect())
+    }
+
+    /// The latest change within a range of seconds that has touched all resources of one of the
+    /// lists, by their names. Only the newest events of the range are searched. It blocks.
+    pub fn last_change(&self, range: (i64, i64), resources: &[Vec<String>]) -> Option<Event> {
+        let end = names_before(range.0);
+        let events = self.behind(true, names_before(range.1.saturating_add(1)));
+        let events = events.take_while(|event| *event.name() < *end).take(MAX_SEARCHED);
+        let has = |test: &dyn Fn(&str) -> bool| {
+            resources.iter().any(|names| names.iter().all(|name| test(name)))
+        };
+        let likely = events.filter(|event| has(&|name| event.mentions(name)));
+        likely.filter_map(|it| it.read().ok()).find(|it| has(&|name| it.has("ResourceName", name)))
     }
 
     /// The edits that remove events which are too old or too many. It blocks.

@@ -150,6 +150,13 @@ metrics! {
          excluding TLS overhead.";
     API_INFO: Gauge "turnpike_api_info", &["api", "name"],
         "Always 1. The labels map each API's ID to its current name.";
+    PLAN_INFO: Gauge "turnpike_plan_info", &["plan", "name"],
+        "Always 1. The labels map each usage plan's ID to its current name.";
+    STAGE_DEPLOYED: Gauge "turnpike_stage_deployed_timestamp_seconds", STAGE_LABELS,
+        "Time at which a stage began to serve its deployment, as a Unix timestamp. Exported for \
+         one hour.";
+    IGNORED_SETTING: Gauge "turnpike_ignored_setting_info", &["resource"],
+        "1 for each resource with a setting that probably has no effect, for up to 200 settings.";
     BUILD_INFO: Gauge "turnpike_build_info", &["version"],
         "Always 1. The label is the release that this node runs.";
     PLAN_REQUESTS: Counter "turnpike_plan_requests_total", &["plan", "outcome"],
@@ -174,6 +181,8 @@ metrics! {
     ROLLOUT_DECISIONS: Counter "turnpike_rollout_decisions_total", &["api", "stage", "action"],
         "Rollout decisions that this node made as the leader or recorded for an operator: \
          started, raised, held, set, paused, resumed, promoted, rolled-back, ended.";
+    ROLLOUT_INFO: Gauge "turnpike_rollout_info", &["api", "stage", "state"],
+        "1 for each rollout in progress. The state is `running`, `held` or `paused`.";
     PORTAL_WEBHOOK_EVENTS: Counter "turnpike_portal_webhook_events_total", &["portal", "result"],
         "Outcomes of a portal's webhook events while this node was the leader: delivered, failed \
          (one attempt) or dropped.";
@@ -219,11 +228,15 @@ metrics! {
          Zero if all shards are caught up.";
     BODIES: Gauge "turnpike_bodies_bytes", &[],
         "Memory used by large request and response bodies, in bytes. Limited by --bodies-mib.";
+    BODIES_BUDGET: Gauge "turnpike_bodies_budget_bytes", &[],
+        "Limit of `turnpike_bodies_bytes`.";
     BODIES_REFUSED: Counter "turnpike_bodies_refused_total", &[],
         "Requests rejected with 503 because the memory for bodies (--bodies-mib) was exhausted.";
     PEER_MEMORY: Gauge "turnpike_peer_memory_bytes", &["peers"],
         "Memory charged for connections, requests and unsent responses, in bytes. The peers are \
          `callers`, whom --callers-mib limits, or `operators`.";
+    PEER_MEMORY_BUDGET: Gauge "turnpike_peer_memory_budget_bytes", &["peers"],
+        "Limit of `turnpike_peer_memory_bytes`.";
     PEER_MEMORY_DENIED: Counter "turnpike_peer_memory_denied_total", &["peers", "reason"],
         "Connections, requests and responses that were dropped for lack of memory. The reason is \
          `full` if a budget or an address's share was exhausted, and `slow` if a slow or idle \
@@ -255,6 +268,9 @@ metrics! {
         "Disk space used by this node's store, in bytes.";
     FREE: Gauge "turnpike_store_free_bytes", &[],
         "Free space on the disk that holds this node's store, in bytes.";
+    RESERVE: Gauge "turnpike_store_reserve_bytes", &[],
+        "Free space below which this node rejects changes, in bytes: --disk-reserve-mib, and room \
+         for the next snapshot.";
     TERM: Gauge "turnpike_raft_term", &[],
         "This node's current Raft term.";
     ROLE: Gauge "turnpike_raft_role", &["role"],
@@ -276,6 +292,13 @@ metrics! {
         "Members that this node is in contact with, including itself, by kind (voter or learner).";
     STOPPED_MEMBERS: Gauge "turnpike_cluster_stopped_members", &["kind"],
         "Members that have stopped cleanly, by kind (voter or learner).";
+    MEMBER_DOWN: Gauge "turnpike_cluster_member_down_info", &["node", "address", "kind", "state"],
+        "1 for each member that this node sees as down. The state is `stopped` after a clean \
+         stop, and otherwise `silent`.";
+    EXPIRING_CERTIFICATE: Gauge "turnpike_expiring_certificate_timestamp_seconds",
+        &["use", "name"],
+        "Expiry of each certificate whose renewal is overdue, as a Unix timestamp, for up to 200 \
+         certificates. The use is `listener` or `client`.";
     CERTIFICATE_EXPIRY: Gauge "turnpike_client_certificate_expiry_timestamp_seconds", &[],
         "Earliest expiry of the client certificates presented to backends, as a Unix timestamp. \
          Infinite if there are none.";

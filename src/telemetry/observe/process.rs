@@ -55,11 +55,16 @@ pub fn record() {
     if let Some(seconds) = *START_TIME {
         metrics::gauge_of(metrics::START_TIME).set(seconds);
     }
-    // Since Linux 6.2 the directory's size is their number. Listing takes 2 µs for each connection.
-    let told = fs::metadata("/proc/self/fd").ok().map(|it| it.len()).filter(|count| *count > 0);
-    if let Some(count) = told.or_else(|| Some(fs::read_dir("/proc/self/fd").ok()?.count() as u64)) {
+    if let Some(count) = open_files() {
         metrics::gauge_of(metrics::OPEN_FILES).set(count as f64);
     }
+}
+
+/// The number of open file descriptors.
+pub fn open_files() -> Option<u64> {
+    // Since Linux 6.2 the directory's size is their number. Listing takes 2 µs for each connection.
+    let told = fs::metadata("/proc/self/fd").ok().map(|it| it.len()).filter(|count| *count > 0);
+    told.or_else(|| Some(fs::read_dir("/proc/self/fd").ok()?.count() as u64))
 }
 
 /// Bytes of memory that the process may take: the machine's, or what its control group or its

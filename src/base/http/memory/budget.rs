@@ -125,6 +125,11 @@ impl Budget {
         self.0.state.lock().all.shares.capacity
     }
 
+    /// The bytes that are charged.
+    pub fn used(&self) -> usize {
+        self.0.state.lock().all.shares.used
+    }
+
     /// The bytes that large bodies take, and their limit.
     pub fn bodies(&self) -> (usize, usize) {
         let shares = &self.0.state.lock().bodies.shares;

@@ -35,20 +35,69 @@ impl MistakeFinder {
         Self { of_node: of_node.into(), extracts: Arc::default() }
     }
 
+    /// The mistakes in the settings of this node.
+    pub fn of_node(&self) -> &[Mistake] {
+        &self.of_node
+    }
+
+    /// The mistakes in the catalog. It blocks.
+    pub fn find(&self, catalog: &Catalog) -> Result<Vec<FoundMistake>, Error> {
+        let mut extracts = self.extracts.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut search = Search::new(catalog, std::mem::take(&mut extracts))?;
+        search.run()?;
+        *extracts = std::mem::take(&mut search.extracts);
+        Ok(search.finish())
+    }
+
     /// Responds with `warnings`, and with the `count` of all mistakes.
     pub async fn list(&self, catalog: &Catalog) -> Result<Answer, wire::Error> {
         let (this, catalog) = (self.clone(), catalog.clone());
-        let search = tokio::task::spawn_blocking(move || {
-            let mut extracts = this.extracts.lock().unwrap_or_else(PoisonError::into_inner);
-            let mut search = Search::new(&catalog, std::mem::take(&mut extracts))?;
-            search.run()?;
-            *extracts = std::mem::take(&mut search.extracts);
-            Ok::<_, Error>(search.finish())
-        });
+        let search = tokio::task::spawn_blocking(move || this.find(&catalog));
         let found = search.await.map_err(|_| wire::Error::internal())??;
-        let listed: Vec<_> = self.of_node.iter().chain(&found).take(MAX_LISTED).collect();
+        let all = self.of_node.iter().chain(found.iter().map(|it| &it.mistake));
+        let listed: Vec<_> = all.take(MAX_LISTED).collect();
         let count = self.of_node.len() + found.len();
         Ok(Answer::json(200, json!({"warnings": listed, "count": count})))
+    }
+}
+
+/// A mistake in the catalog, with its place.
+pub struct FoundMistake {
+    /// The mistake.
+    pub mistake: Mistake,
+    /// The API that has the setting, or whose stage has it.
+    pub api: Option<ApiId>,
+    /// The names by which the audit trail knows the resource, such as an API's ID and a stage's name.
+    pub names: Vec<String>,
+}
+
+/// A resource that is searched.
+struct Searched {
+    description: String,
+    api: Option<ApiId>,
+    names: Vec<String>,
+}
+
+impl Searched {
+    fn new(description: String, name: &str) -> Self {
+        Self { description, api: None, names: vec![name.to_owned()] }
+    }
+
+    fn api(name: &str, id: &ApiId) -> Self {
+        Self { api: Some(id.clone()), ..Self::new(format!("API {name} ({id})"), id.as_str()) }
+    }
+
+    fn stage(&self, stage: &StageName) -> Self {
+        Self {
+            description: format!("stage {stage} of the {}", self.description),
+            api: self.api.clone(),
+            names: [&self.names[..], &[stage.to_string()]].concat(),
+        }
+    }
+
+    fn with(&self, (problem, remedy): Flaw) -> FoundMistake {
+        let mistake = Mistake { resource: self.description.clone(), problem, remedy };
+        FoundMistake { mistake, api: self.api.clone(), names: self.names.clone() }
     }
 }
 
@@ -60,9 +109,9 @@ struct Search<'a> {
     pools: Vec<String>,
     earlier: Extracts,
     extracts: Extracts,
-    found: Vec<Mistake>,
+    found: Vec<FoundMistake>,
     /// The tags on the wrong kind of resource, which are no mistake if they act in one of the groups.
-    misplaced: Vec<(Mistake, Vec<TagInGroup>)>,
+    misplaced: Vec<(FoundMistake, Vec<TagInGroup>)>,
     acting: HashSet<TagInGroup>,
 }
 
@@ -84,25 +133,29 @@ impl<'a> Search<'a> {
         self.search_apis()?;
         let none = ActiveTags::default();
         for plan in self.list(&keys::usage_plans())? {
-            let resource = format!("usage plan {} ({})", plan.name, plan.id);
-            self.tags(&resource, TagHolder::UsagePlan, &plan, None);
+            let resource =
+                Searched::new(format!("usage plan {} ({})", plan.name, plan.id), plan.id.as_str());
+            self.tags(&resource, TagHolder::UsagePlan, &plan);
         }
         for portal in self.list(&keys::portals())? {
-            let resource = format!("portal {}", portal.id);
-            self.tags(&resource, TagHolder::Portal, &(&portal.tags, &none), None);
+            let resource = Searched::new(format!("portal {}", portal.id), portal.id.as_str());
+            self.tags(&resource, TagHolder::Portal, &(&portal.tags, &none));
         }
         for product in self.list(&keys::portal_products())? {
-            let resource = format!("portal product {} ({})", product.name, product.id);
-            self.tags(&resource, TagHolder::Product, &product, None);
+            let resource = Searched::new(
+                format!("portal product {} ({})", product.name, product.id),
+                product.id.as_str(),
+            );
+            self.tags(&resource, TagHolder::Product, &product);
         }
         for group in self.list(&keys::target_groups())? {
             let Some(tags) = self.catalog.get(&keys::balancer_tags(&group.arn))? else { continue };
-            let resource = format!("target group {}", group.name);
-            self.tags(&resource, TagHolder::Pool, &(&tags.value, &none), None);
+            let resource = Searched::new(format!("target group {}", group.name), &group.name);
+            self.tags(&resource, TagHolder::Pool, &(&tags.value, &none));
         }
         for domain in self.list(&keys::domain_names())? {
-            let resource = format!("domain name {}", domain.name);
-            self.tags(&resource, TagHolder::Other, &(&domain.tags, &none), None);
+            let resource = Searched::new(format!("domain name {}", domain.name), &domain.name);
+            self.tags(&resource, TagHolder::Other, &(&domain.tags, &none));
             self.add(&resource, domain_names::flaws(self.catalog, &domain));
         }
         Ok(())
@@ -110,23 +163,23 @@ impl<'a> Search<'a> {
 
     fn search_apis(&mut self) -> Result<(), Error> {
         for api in self.list(&keys::rest_apis())? {
-            let resource = format!("API {} ({})", api.name, api.id);
-            self.tags(&resource, TagHolder::RestApi, &api, Some(&api.id));
+            let resource = Searched::api(&api.name, &api.id);
+            self.tags(&resource, TagHolder::RestApi, &api);
             self.document(&resource, &keys::annotations(&api.id))?;
             for stage in self.list(&keys::stages(&api.id))? {
-                let resource = stage_of(&resource, &stage.name);
-                self.tags(&resource, TagHolder::RestStage, &stage, Some(&api.id));
+                let resource = resource.stage(&stage.name);
+                self.tags(&resource, TagHolder::RestStage, &stage);
                 self.add(&resource, stages::of_rest_throttles(&stage));
                 self.backends(&resource, &api.id, &stage.served())?;
             }
         }
         for api in self.list(&keys::apis())? {
-            let resource = format!("API {} ({})", api.name, api.id);
-            self.tags(&resource, TagHolder::api(api.protocol), &api, Some(&api.id));
+            let resource = Searched::api(&api.name, &api.id);
+            self.tags(&resource, TagHolder::api(api.protocol), &api);
             self.document(&resource, &keys::api_annotations(&api.id))?;
             for stage in self.list(&keys::api_stages(&api.id))? {
-                let resource = stage_of(&resource, &stage.name);
-                self.tags(&resource, TagHolder::stage(api.protocol), &stage, Some(&api.id));
+                let resource = resource.stage(&stage.name);
+                self.tags(&resource, TagHolder::stage(api.protocol), &stage);
                 self.add(&resource, stages::of_v2_throttles(&stage));
                 self.backends(&resource, &api.id, &stage.served())?;
             }
@@ -139,17 +192,15 @@ impl<'a> Search<'a> {
         Ok(found.into_iter().map(|stored| stored.value).collect())
     }
 
-    fn add(&mut self, resource: &str, flaws: impl IntoIterator<Item = Flaw>) {
-        for (problem, remedy) in flaws {
-            self.found.push(Mistake { resource: resource.to_owned(), problem, remedy });
-        }
+    fn add(&mut self, resource: &Searched, flaws: impl IntoIterator<Item = Flaw>) {
+        self.found.extend(flaws.into_iter().map(|flaw| resource.with(flaw)));
     }
 
-    fn tags(&mut self, resource: &str, holder: TagHolder, of: &impl Tagged, api: Option<&ApiId>) {
+    fn tags(&mut self, resource: &Searched, holder: TagHolder, of: &impl Tagged) {
         let (stored, active) = of.stored_tags();
         let stack = stored.get(STACK_TAG).map(String::as_str);
         let in_groups = |name| {
-            let groups = stack.into_iter().chain(api.map(ApiId::as_str));
+            let groups = stack.into_iter().chain(resource.api.as_ref().map(ApiId::as_str));
             groups.map(move |group| (group.to_owned(), name))
         };
         for tag in stored.keys().filter_map(|key| tags::Tag::named(key)) {
@@ -158,8 +209,7 @@ impl<'a> Search<'a> {
             }
         }
         for found in tags::mistakes(holder, stored, active) {
-            let (problem, remedy) = (found.problem, found.remedy);
-            let mistake = Mistake { resource: resource.to_owned(), problem, remedy };
+            let mistake = resource.with((found.problem, found.remedy));
             match found.misplaced {
                 Some(tag) => self.misplaced.push((mistake, in_groups(tag.name).collect())),
                 None => self.found.push(mistake),
@@ -168,7 +218,7 @@ impl<'a> Search<'a> {
     }
 
     /// Reports the misspelled names in the last document that was imported.
-    fn document(&mut self, resource: &str, key: &Key<Annotations>) -> Result<(), Error> {
+    fn document(&mut self, resource: &Searched, key: &Key<Annotations>) -> Result<(), Error> {
         let Some(document) = self.catalog.read(|it| it.pick(key)) else { return Ok(()) };
         let problems = self.extract(key.as_str().to_owned(), document.revision(), || {
             Ok(document.read()?.misspellings.into_iter().collect())
@@ -178,7 +228,7 @@ impl<'a> Search<'a> {
         Ok(())
     }
 
-    fn backends(&mut self, resource: &str, api: &ApiId, served: &Served) -> Result<(), Error> {
+    fn backends(&mut self, resource: &Searched, api: &ApiId, served: &Served) -> Result<(), Error> {
         let (catalog, pools) = (self.catalog, std::mem::take(&mut self.pools));
         let flaws = stages::of_backends(served, &pools, |id| {
             // A deployment never changes.
@@ -202,7 +252,7 @@ impl<'a> Search<'a> {
         Ok(extract)
     }
 
-    fn finish(mut self) -> Vec<Mistake> {
+    fn finish(mut self) -> Vec<FoundMistake> {
         for (mistake, groups) in self.misplaced {
             if !groups.iter().any(|group| self.acting.contains(group)) {
                 self.found.push(mistake);
@@ -210,8 +260,4 @@ impl<'a> Search<'a> {
         }
         self.found
     }
-}
-
-fn stage_of(api: &str, stage: &StageName) -> String {
-    format!("stage {stage} of the {api}")
 }

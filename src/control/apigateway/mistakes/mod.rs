@@ -10,7 +10,7 @@ mod stages;
 use serde::Serialize;
 
 pub(crate) use domain_names::warn_of_domain_name;
-pub use listing::MistakeFinder;
+pub use listing::{FoundMistake, MistakeFinder};
 pub(crate) use stages::{misspelled_pools, warn_of_stage};
 
 /// A setting that probably does not do what the operator meant.

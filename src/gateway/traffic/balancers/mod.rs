@@ -90,6 +90,16 @@ impl Balancers {
         names
     }
 
+    /// The names of the target groups behind a load balancer's host name, ARN, listener or VPC link.
+    pub(crate) fn groups_behind(&self, name: &str) -> Vec<String> {
+        let table = self.0.table.load();
+        let name = table.listeners.get(name).map_or(name, |origin| &origin.host);
+        let host = name.trim_end_matches('.').to_ascii_lowercase();
+        let balancer = table.balancers.get(name).or_else(|| table.balancers.get(&host));
+        let arns = balancer.into_iter().flat_map(|it| it.document.group_arns());
+        arns.filter_map(ResourceName::parse).map(|it| it.name.to_owned()).collect()
+    }
+
     /// Whether an API file has declared the target group with this name.
     pub(crate) fn is_from_file(&self, group: &str) -> bool {
         let catalog = &self.0.catalog;

@@ -29,7 +29,7 @@ impl Side {
     }
 
     /// The stage's name and the side that a name in metrics stands for.
-    pub(super) fn of_counted(name: &str) -> (&str, Self) {
+    pub fn of_counted(name: &str) -> (&str, Self) {
         let canary = name.strip_suffix(COUNTED_CANARY);
         canary.map_or((name, Self::Base), |stage| (stage, Self::Canary))
     }

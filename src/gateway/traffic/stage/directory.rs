@@ -89,7 +89,7 @@ impl Directory {
     }
 
     /// All stages that are served now.
-    pub(super) fn stages(&self) -> Vec<Arc<CompiledStage>> {
+    pub fn stages(&self) -> Vec<Arc<CompiledStage>> {
         let mut stages = Vec::new();
         for shard in &self.stages.0 {
             stages.extend(shard.load().values().filter_map(|it| it.load_full()));

@@ -31,7 +31,7 @@ impl Directory {
 }
 
 /// The host names, ARNs and VPC links by which a method may reach a load balancer.
-fn names_in(method: &CompiledMethod) -> Vec<&str> {
+pub(super) fn names_in(method: &CompiledMethod) -> Vec<&str> {
     let mut names = Vec::new();
     let CompiledIntegration::Http(http) = &method.integration else { return names };
     if let Some(Via::Name(name)) = &http.via {

@@ -42,6 +42,22 @@ pub struct Failure {
     pub reason: Cow<'static, str>,
 }
 
+impl Failure {
+    /// The name of the [`Cause`], or else that of the [`ResponseType`].
+    pub fn kind(&self) -> &str {
+        self.cause.as_deref().or(self.response_type.as_deref()).unwrap_or_default()
+    }
+
+    /// Whether the service failed its caller. An API may map a backend's 5xx status to another
+    /// status on purpose, but a WebSocket message has no status of its own.
+    pub fn is_outage(&self) -> bool {
+        let is_mapped = self.kind() == Cause::Backend5xx.as_str() && self.verb != "MESSAGE";
+        self.status >= 500
+            || self.cause.is_some() && !is_mapped
+            || self.kind() == ResponseType::ClusterUnavailable.as_str()
+    }
+}
+
 /// Why an integration failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cause {

@@ -10,4 +10,4 @@ mod failure;
 pub use counters::FailureCounters;
 pub use failure::{Cause, Failure, ResponseType};
 pub use log::FailureLog;
-pub use recent::{MAX_PER_STAGE, RecentFailures};
+pub use recent::{MAX_PER_STAGE, Outages, RecentFailures};

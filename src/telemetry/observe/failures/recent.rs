@@ -26,8 +26,35 @@ static ADDED: AtomicU64 = AtomicU64::new(0);
 #[derive(Clone, Default)]
 pub struct RecentFailures(Arc<Mutex<HashMap<String, Stage>>>);
 
-/// The client errors and the server errors of a stage.
-type Stage = [Class; 2];
+#[derive(Default)]
+struct Stage {
+    /// The client errors and the server errors.
+    classes: [Class; 2],
+    /// The outages since the last [`RecentFailures::take_outages`].
+    outages: Vec<Outages>,
+}
+
+/// A number of [outages](Failure::is_outage) of one kind on one side of a stage.
+#[derive(Clone)]
+pub struct Outages {
+    /// The latest one.
+    pub latest: Arc<Failure>,
+    /// Their number.
+    pub count: u64,
+}
+
+impl Stage {
+    fn count_outage(&mut self, failure: &Arc<Failure>) {
+        let is_like = |it: &&mut Outages| {
+            it.latest.side == failure.side && it.latest.kind() == failure.kind()
+        };
+        let latest = Arc::clone(failure);
+        match self.outages.iter_mut().find(is_like) {
+            Some(known) => *known = Outages { latest, count: known.count + 1 },
+            None => self.outages.push(Outages { latest, count: 1 }),
+        }
+    }
+}
 
 /// One queue for each kind of failure, oldest first. No queue is empty.
 #[derive(Default)]
@@ -78,7 +105,7 @@ fn allowance(stages: usize) -> usize {
 }
 
 fn kept(stage: &Stage) -> impl Iterator<Item = &KeptFailure> {
-    stage.iter().flat_map(|class| class.0.iter().flatten())
+    stage.classes.iter().flat_map(|class| class.0.iter().flatten())
 }
 
 fn failures(stage: &Stage) -> impl Iterator<Item = &Arc<Failure>> {
@@ -95,7 +122,11 @@ impl RecentFailures {
             make_room(&mut stages);
         }
         let count = stages.len() + usize::from(!stages.contains_key(&key));
-        let class = &mut stages.entry(key).or_default()[usize::from(is_server_error)];
+        let stage = stages.entry(key).or_default();
+        if failure.is_outage() {
+            stage.count_outage(&failure);
+        }
+        let class = &mut stage.classes[usize::from(is_server_error)];
         class.push(failure);
         let evicted = class.evict(allowance(count));
         // Other threads do not have to wait while the memory is freed.
@@ -111,6 +142,11 @@ impl RecentFailures {
         drop(stages);
         found.sort_by_key(|(number, failure)| (failure.arrived, *number));
         found.into_iter().rev().map(|(_, failure)| failure).collect()
+    }
+
+    /// The outages of all stages since the last call.
+    pub fn take_outages(&self) -> Vec<Outages> {
+        self.0.lock().values_mut().flat_map(|stage| std::mem::take(&mut stage.outages)).collect()
     }
 
     /// Finds a failure by either of its IDs. If callers have reused an ID, the newest one matches.
@@ -139,7 +175,7 @@ fn make_room(stages: &mut HashMap<String, Stage>) {
     }
     let limit = allowance(stages.len() + 1);
     if limit < allowance(stages.len()) {
-        for class in stages.values_mut().flatten() {
+        for class in stages.values_mut().flat_map(|stage| &mut stage.classes) {
             while class.evict(limit).is_some() {}
         }
     }

@@ -3,6 +3,7 @@
 
 mod page;
 mod subject;
+mod successes;
 mod values;
 
 use std::collections::{HashMap, HashSet};
@@ -15,6 +16,7 @@ use metrics::{
 };
 use parking_lot::{Mutex, RwLock};
 
+use super::log_event::is_control;
 use super::metrics::{ALL, GATEWAY_RESPONSES, INTEGRATION_FAILURES, Metric, UNROUTED};
 use page::Page;
 pub use subject::Subject;
@@ -179,14 +181,25 @@ impl Recorder {
 
     /// Replaces all series of an info metric. Each item has the values of one series' labels.
     pub fn set_info(&self, metric: Metric, series: impl IntoIterator<Item = Vec<String>>) {
+        self.set_all(metric, series.into_iter().map(|labels| (labels, 1.0)));
+    }
+
+    /// Like [`Self::set_info`], with a value for each series.
+    pub fn set_all(&self, metric: Metric, series: impl IntoIterator<Item = (Vec<String>, f64)>) {
         let key = |values: Vec<String>| {
+            // Alerts copy labels into messages for terminals and chats.
+            let values = values.into_iter().map(|value| value.replace(is_control, "\u{fffd}"));
             // The formatter takes a backslash for the start of an escape sequence.
-            let values = values.into_iter().map(|value| value.replace('\\', "\\\\"));
+            let values = values.map(|value| value.replace('\\', "\\\\"));
             let labels = metric.labels.iter().zip(values).map(|(name, it)| Label::new(*name, it));
             Key::from_parts(metric.name, labels.collect::<Vec<_>>())
         };
-        let keys = series.into_iter().map(key).inspect(|key| self.gauge(key).set(1.0));
-        let current: foldhash::HashSet<_> = keys.map(|key| key.get_hash()).collect();
+        let mut current = foldhash::HashSet::default();
+        for (labels, value) in series {
+            let key = key(labels);
+            self.gauge(&key).set(value);
+            current.insert(key.get_hash());
+        }
         let index = ALL.iter().position(|known| known.name == metric.name);
         for shard in &self.0.shards {
             shard.write().retain(|_, Group { series, .. }| {
@@ -210,6 +223,34 @@ impl Recorder {
         let key = Key::from_parts(metric.name, labels);
         if let Some(Value::Histogram(durations)) = self.find(self.group_of(&key), &key) {
             durations.exemplify(exemplar);
+        }
+    }
+
+    /// The number of requests and WebSocket events that each stage has served without an error,
+    /// by the labels `api` and `stage`. The number falls when the series of a route are removed.
+    pub fn successes(&self) -> HashMap<[String; 2], i64> {
+        let mut all = HashMap::new();
+        for shard in &self.0.shards {
+            for group in shard.read().values() {
+                let count: i64 = group.series.iter().map(successes::counted_by).sum();
+                if count != 0
+                    && let Some(
+                        Subject::Method { api, stage, .. } | Subject::Route { api, stage, .. },
+                    ) = Subject::of(&group.key)
+                {
+                    *all.entry([api, stage].map(str::to_owned)).or_default() += count;
+                }
+            }
+        }
+        all
+    }
+
+    /// The value of a counter without labels.
+    pub fn count(&self, metric: Metric) -> u64 {
+        let key = Key::from_name(metric.name);
+        match self.find(self.group_of(&key), &key) {
+            Some(Value::Counter(count)) => count.get(),
+            _ => 0,
         }
     }
 

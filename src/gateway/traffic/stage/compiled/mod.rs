@@ -49,8 +49,8 @@ use turnpike_model::http::{self, RouteSettings};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
 use turnpike_model::rest::behavior::BehaviorVersion;
 use turnpike_model::rest::{
-    self, Canary, Method, Snapshot, SnapshotResource, Stage, Strings, USAGE_IDENTIFIER_TAG,
-    UsageIdentifier,
+    self, Canary, History, Method, PastDeployment, Snapshot, SnapshotResource, Stage, Strings,
+    USAGE_IDENTIFIER_TAG, UsageIdentifier,
 };
 use turnpike_model::tags;
 use turnpike_observe::access_log::{AccessLog, needs_details};
@@ -85,6 +85,8 @@ pub struct CompiledStage {
     pub name: StageName,
     /// The stage's own deployment.
     pub base: Arc<Deployed>,
+    /// When and by whom that deployment was set, if the stage remembers it.
+    pub latest_deployment: Option<PastDeployment>,
     /// Whether requests of some methods are traced.
     pub is_traced: bool,
     /// Its execution log and its tracing.
@@ -147,6 +149,7 @@ struct Common<'a> {
     api: &'a ApiId,
     name: &'a StageName,
     deployment: &'a DeploymentId,
+    history: &'a History,
     variables: &'a Strings,
     settings: Settings,
     is_traced: bool,
@@ -169,6 +172,7 @@ impl CompiledStage {
             api,
             name: &stage.name,
             deployment: &stage.deployment,
+            history: &stage.history,
             variables: &stage.variables,
             settings: Settings::Methods(stage.method_settings.clone()),
             is_traced: stage.method_settings.values().any(|setting| setting.data_trace_enabled),
@@ -192,6 +196,7 @@ impl CompiledStage {
             api,
             name: &stage.name,
             deployment,
+            history: &stage.history,
             variables: &stage.variables,
             settings: Settings::Routes(
                 stage.default_route_settings.clone(),
@@ -277,6 +282,7 @@ impl CompiledStage {
             names_key_sources,
             backend_credential: None,
             base,
+            latest_deployment: common.history.iter().next_back().cloned(),
             is_traced,
             monitoring: monitoring.clone(),
             access_log,
@@ -306,6 +312,7 @@ impl CompiledStage {
             name: StageName::new("test-invoke-stage"),
             metrics: SideMetrics::new(&base),
             base: Arc::new(base),
+            latest_deployment: None,
             is_traced: false,
             monitoring: Monitoring::default(),
             access_log: None,
