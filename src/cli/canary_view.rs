@@ -8,6 +8,7 @@ use time::format_description::BorrowedFormatItem;
 use time::macros::format_description;
 
 use super::output::{cell, table};
+use turnpike_import::fate::reason_of;
 use turnpike_model::json::items;
 
 const TIME: &[BorrowedFormatItem<'static>] = format_description!("[hour]:[minute]:[second]");
@@ -122,13 +123,15 @@ fn decisions(log: &Value) -> String {
     let latest = &all[all.len().saturating_sub(SHOWN)..];
     let rows: Vec<Vec<String>> = latest
         .iter()
-        .map(|decision| {
+        .flat_map(|decision| {
             let seconds = decision["at"].as_i64().unwrap_or_default() / 1000;
             let time = OffsetDateTime::from_unix_timestamp(seconds).ok();
             let time = time.and_then(|time| time.format(TIME).ok()).unwrap_or_default();
             let text = |name: &str| decision[name].as_str().unwrap_or_default().to_owned();
             let percent = format!("{} %", decision["percentTraffic"]);
-            vec![time, text("action"), percent, text("reason")]
+            let mut start = [time, text("action"), percent];
+            let row = move |line| [&std::mem::take(&mut start)[..], &[line]].concat();
+            reason_of(decision).into_iter().map(row)
         })
         .collect();
     format!("\n{}", table(&["UTC", "DECISION", "SHARE", "WHY"], &rows))

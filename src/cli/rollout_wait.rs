@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::feed::Feed;
 use super::output::{self, Progress};
 use super::remote::Remote;
-use turnpike_import::fate::{Fate, rollout_of};
+use turnpike_import::fate::{Fate, reason_of, rollout_of};
 use turnpike_model::duration;
 use turnpike_model::json::{items, text};
 
@@ -50,7 +50,8 @@ impl Wait {
                     if at > shown {
                         shown = at;
                         progress.show("");
-                        let [action, reason] = ["action", "reason"].map(|it| text(&decision[it]));
+                        let (action, reason) =
+                            (text(&decision["action"]), reason_of(decision).join("\n  "));
                         output::mention(format!(
                             "{action} at {} %: {reason}",
                             decision["percentTraffic"]

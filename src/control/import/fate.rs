@@ -22,6 +22,17 @@ pub enum Fate {
     Failed(String),
 }
 
+/// The lines of a decision's reason: one sentence, and then the statistics.
+pub fn reason_of(decision: &Value) -> Vec<String> {
+    let reason = text(&decision["reason"]);
+    let lines = match decision["summary"].as_str() {
+        Some(summary) => [summary].into_iter().chain(reason.split("; ")).collect(),
+        None => vec![reason],
+    };
+    // Routes and names are users' text, which must not forge a line.
+    lines.iter().map(|line| line.replace('\n', "\u{fffd}")).collect()
+}
+
 impl Fate {
     /// Reads the response of the admin route.
     pub fn of(standing: &Value, deployment: &str) -> Self {
@@ -31,8 +42,9 @@ impl Fate {
         }
         let rollout = rollout_of(standing, deployment);
         let last = items(&rollout["decisions"]).last().unwrap_or(&Value::Null);
-        let failed =
-            |how| Self::Failed(format!("deployment {deployment} {how}: {}", text(&last["reason"])));
+        let failed = |how| {
+            Self::Failed(format!("deployment {deployment} {how}: {}", reason_of(last).join("\n  ")))
+        };
         match text(&rollout["state"]) {
             _ if stage["deploymentId"] == deployment => Self::Live,
             "promoted" if stage.is_null() => Self::Live,

@@ -5,7 +5,7 @@ use turnpike_catalog::keys;
 use turnpike_model::id::{ApiId, StageName};
 
 use crate::error::Error;
-use crate::rollout;
+use crate::rollout::{self, Decision};
 use crate::rollouts::Rollouts;
 
 /// Maximum number of stages that are listed.
@@ -32,6 +32,7 @@ impl Rollouts {
                 "percentTraffic": last.map(|last| last.percent),
                 "startedAt": latest.decisions.first().map(|first| first.at),
                 "decidedAt": last.map(|last| last.at),
+                "summary": last.and_then(Decision::summary),
                 "reason": last.map(|last| &last.reason),
             }));
         }

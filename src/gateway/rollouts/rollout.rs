@@ -9,7 +9,9 @@ use turnpike_model::rest::{Canary, Mirror};
 use turnpike_observe::route_figures::ByRoute;
 
 use crate::plan::Plan;
-use crate::statistics::{Decision as Judgement, EarlierShifts, EarlierSteps, MirrorReport, Step};
+use crate::statistics::{
+    Decision as Judgement, EarlierShifts, EarlierSteps, MirrorReport, Step, Verdict,
+};
 use crate::timeline::{self, Point};
 use crate::warnings::Warning;
 
@@ -127,6 +129,29 @@ pub struct Decision {
     /// The comparison that it is based on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub judgement: Option<Judgement>,
+}
+
+impl Decision {
+    /// The reason in one plain sentence, if a comparison has led to the decision. The field `reason`
+    /// then has the statistics.
+    pub fn summary(&self) -> Option<String> {
+        let judgement = self.judgement.as_ref()?;
+        Some(match (judgement.verdict, self.action) {
+            (Verdict::Worse, _) => {
+                let route = judgement.route.as_ref().map(|it| format!(" on {it}"));
+                let cause = judgement.cause.as_ref().map(|it| format!(": {it}"));
+                let [route, cause] = [route, cause].map(Option::unwrap_or_default);
+                format!("The canary did worse than the base{route}{cause}.")
+            }
+            (Verdict::NotEnoughYet, _) => {
+                "The requests so far do not show that the canary is safe.".to_owned()
+            }
+            (Verdict::NotWorse, Action::Held) => {
+                "The canary is no worse so far, but the step cannot end yet.".to_owned()
+            }
+            (Verdict::NotWorse, _) => "The canary did as well as the base.".to_owned(),
+        })
+    }
 }
 
 /// What was done to a rollout.

@@ -116,6 +116,7 @@ fn decision(decision: &Decision) -> Value {
         "at": decision.at,
         "action": decision.action,
         "percentTraffic": decision.percent,
+        "summary": decision.summary(),
         "reason": decision.reason,
         "comparison": decision.judgement.as_ref().map(comparison),
     })

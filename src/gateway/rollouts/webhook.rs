@@ -29,6 +29,7 @@ fn body(api: &ApiId, stage: &StageName, rollout: &Rollout) -> Value {
         "base": rollout.base,
         "state": rollout.state,
         "at": last.map(|decision| decision.at),
+        "summary": last.and_then(|decision| decision.summary()),
         "reason": last.map(|decision| &decision.reason),
         "route": judgement.and_then(|it| it.route.as_ref()),
         "cause": judgement.and_then(|it| it.cause.as_ref()),

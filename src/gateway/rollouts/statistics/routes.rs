@@ -292,11 +292,10 @@ impl fmt::Display for RouteFinding {
         let [canary, base, tolerated] =
             [self.canary, self.base, self.tolerated].map(|it| formatted(it, self.is_latency()));
         write!(f, ": canary {canary}, base {base}, limit {tolerated}, ")?;
-        let Self { requests, evidence, evidence_needed, .. } = self;
-        write!(f, "in {requests} canary requests ")?;
+        write!(f, "in {} canary requests", self.requests)?;
         match self.verdict {
-            Verdict::Worse => write!(f, "(evidence {evidence:.1e}, {evidence_needed:.1e} needed)"),
-            _ => write!(f, "(evidence {evidence:.1e}, not yet proven for this route alone)"),
+            Verdict::Worse => Ok(()),
+            _ => f.write_str(" (not yet proven for this route alone)"),
         }
     }
 }
