@@ -3,6 +3,7 @@
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
+use super::api_summary;
 use super::endpoint::Admin;
 use super::items::table;
 use super::output::{self, Output, Progress};
@@ -13,9 +14,11 @@ use turnpike_import::{Client, all, root_url};
 use turnpike_model::json::{items, text};
 use turnpike_model::transparent::TRANSPARENT_TAG;
 
-/// List APIs with their stages and URLs.
+/// List APIs with their URLs, or show one API's health and settings.
 #[derive(Args)]
 pub(super) struct Arguments {
+    /// Show this API's URLs, health, backends, protection, plans and last change. Takes a name or ID.
+    api: Option<String>,
     #[command(subcommand)]
     command: Option<Command>,
     #[command(flatten)]
@@ -41,7 +44,15 @@ struct Mapping {
 
 impl Arguments {
     pub(super) async fn run(&self) -> anyhow::Result<()> {
-        let (None | Some(Command::List)) = self.command;
+        match (&self.api, &self.command) {
+            (Some(api), None) => {
+                return api_summary::show(&self.admin.remote()?, api, self.output).await;
+            }
+            (Some(_), Some(Command::List)) => {
+                anyhow::bail!("`apis list` takes no API; omit one of them")
+            }
+            (None, _) => {}
+        }
         let apis = read(&self.admin.remote()?).await?;
         let or_none = |list: &Value| match items(list) {
             [] => vec![Value::Null],

@@ -2,13 +2,15 @@
 
 use clap::Args;
 
+use super::durations;
 use super::endpoint::Admin;
 use super::items::api_with_stage;
 use super::output;
 use super::remote::encoded;
+use turnpike_model::duration::DurationUnit::Minutes;
 
 /// A link is good for a week at most, as all presigned URLs.
-const MAX_MINUTES: i64 = 7 * 24 * 60;
+const MAX_MINUTES: u32 = 7 * 24 * 60;
 
 /// Print a link to a stage's documentation page.
 ///
@@ -21,8 +23,9 @@ pub(super) struct Arguments {
     /// Stage name.
     stage: String,
     /// Minutes until the link expires, up to one week (10080).
-    #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(i64).range(1..=MAX_MINUTES))]
-    valid_minutes: i64,
+    #[arg(long = "valid-minutes", value_name = "MINUTES", default_value = "60",
+        value_parser = durations::lifetime(Minutes, MAX_MINUTES))]
+    valid_seconds: u32,
     #[command(flatten)]
     admin: Admin,
 }
@@ -32,7 +35,7 @@ pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     // Report a wrong name here, and not in the browser.
     let api = api_with_stage(&remote, &arguments.api, &arguments.stage).await?;
     let stage = encoded(&arguments.stage);
-    let link = remote.presigned(&format!("/docs/{api}/{stage}"), arguments.valid_minutes * 60);
+    let link = remote.presigned(&format!("/docs/{api}/{stage}"), arguments.valid_seconds.into());
     output::say(link);
     Ok(())
 }

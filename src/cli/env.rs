@@ -28,7 +28,7 @@ const OF_EMULATOR: &str = "appautoscaling athena backup budgets cloudfront coded
 /// The script that makes the Serverless Framework read endpoints from the environment.
 const PRELOAD: &str = include_str!("../../docs/serverless-endpoint.cjs");
 
-/// Print the endpoint and credentials of the quickstart or a cluster, for a shell or Terraform.
+/// Print a node's endpoint and credentials, for a shell or Terraform.
 ///
 /// After `eval "$(turnpike env)"`, the AWS CLI, the AWS SDKs and turnpike's own commands use that
 /// endpoint. For a cluster, pass --admin-url and set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY,

@@ -4,10 +4,12 @@ use anyhow::bail;
 use clap::{Args, ValueEnum};
 use serde_json::{Value, json};
 
+use super::durations;
 use super::endpoint::Admin;
 use super::items::api_with_stage;
 use super::output;
 use super::remote::{Remote, encoded};
+use turnpike_model::duration::DurationUnit::Minutes;
 use turnpike_model::json::{items, written};
 use turnpike_observe::clock::rfc3339;
 
@@ -27,9 +29,9 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "API/STAGE")]
     allow: Option<String>,
     /// Lifetime of the header, up to one day.
-    #[arg(long, value_name = "MINUTES", default_value_t = 10,
-        value_parser = clap::value_parser!(i64).range(1..=1440))]
-    valid_minutes: i64,
+    #[arg(long = "valid-minutes", value_name = "MINUTES", default_value = "10",
+        value_parser = durations::lifetime(Minutes, 1440))]
+    valid_seconds: u32,
     #[command(flatten)]
     admin: Admin,
     /// Output format.
@@ -48,7 +50,7 @@ enum Output {
 pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let remote = arguments.admin.remote()?;
     if let Some(place) = &arguments.allow {
-        return allow(&remote, place, arguments.valid_minutes).await;
+        return allow(&remote, place, arguments.valid_seconds).await;
     }
     let request = encoded(arguments.request.as_deref().unwrap_or_default());
     let told = remote.get(&format!("/_turnpike/requests/{request}")).await?;
@@ -59,12 +61,12 @@ pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn allow(remote: &Remote, place: &str, minutes: i64) -> anyhow::Result<()> {
+async fn allow(remote: &Remote, place: &str, seconds: u32) -> anyhow::Result<()> {
     let Some((api, stage)) = place.rsplit_once('/') else {
         bail!("invalid value '{place}' for --allow: expected API/STAGE")
     };
     let api = api_with_stage(remote, api, stage).await?;
-    let asked = json!({"restApiId": api, "stageName": stage, "validSeconds": minutes * 60});
+    let asked = json!({"restApiId": api, "stageName": stage, "validSeconds": seconds});
     let pass = remote.call("POST", "/_turnpike/explain", Some(asked)).await?;
     let part = |name: &str| pass[name].as_str().unwrap_or_default().to_owned();
     output::say(format!("{}: {}", part("header"), part("value")));

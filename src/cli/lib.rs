@@ -1,5 +1,6 @@
 //! The commands: a node to serve, and a client of the nodes that do.
 
+mod api_summary;
 mod apis;
 mod apply;
 mod audit;
@@ -18,6 +19,7 @@ mod deployments;
 mod differences;
 mod docs;
 mod doctor;
+mod durations;
 mod emulator;
 mod endpoint;
 mod env;
@@ -28,6 +30,7 @@ mod feed;
 mod function_process;
 mod functions;
 mod headings;
+mod help;
 mod import;
 mod items;
 mod keys;
@@ -47,6 +50,7 @@ mod secrets;
 mod serve;
 mod settings;
 mod settings_file;
+mod status;
 mod template;
 mod top;
 mod unflagged;
@@ -94,6 +98,7 @@ enum Sub {
     Migrate(migrate::Arguments),
     Convert(convert::Arguments),
     Docs(docs::Arguments),
+    Status(status::Arguments),
     Logs(logs::Arguments),
     Explain(explain::Arguments),
     Failures(failures::Arguments),
@@ -127,10 +132,12 @@ pub fn run() -> ExitCode {
             return ExitCode::from(2);
         }
     };
-    let parsed = Command::command().try_get_matches_from(completed.words).and_then(|matches| {
-        let command = Command::from_arg_matches(&matches)?;
-        Ok((command, matches))
-    });
+    let parsed = help::arranged(Command::command()).try_get_matches_from(completed.words).and_then(
+        |matches| {
+            let command = Command::from_arg_matches(&matches)?;
+            Ok((command, matches))
+        },
+    );
     let (command, matches) = match parsed {
         Ok(parsed) => parsed,
         Err(error) if error.use_stderr() => {
@@ -190,6 +197,7 @@ fn carry_out(
         Sub::Migrate(arguments) => block_on(Box::pin(arguments.run())),
         Sub::Convert(arguments) => block_on(convert::run(&arguments)),
         Sub::Docs(arguments) => block_on(docs::run(&arguments)),
+        Sub::Status(arguments) => return block_on(arguments.run()),
         Sub::Logs(arguments) => block_on(logs::run(&arguments)),
         Sub::Counted(arguments) => block_on(counted::run(&arguments)),
         Sub::Failures(arguments) => block_on(failures::run(&arguments)),

@@ -34,7 +34,7 @@ use turnpike_node::{Config, Connections, Limits, Node, Options, Tls};
 use turnpike_observe::clock::Clock;
 use turnpike_traffic::execute::PrivateNetwork;
 
-/// Start a local node with a sample API and a sample portal, and print commands to try them.
+/// Start a local node with a sample API and portal, and print commands to try them.
 #[derive(Args)]
 pub(super) struct Arguments {
     #[command(flatten)]

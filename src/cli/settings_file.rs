@@ -14,8 +14,10 @@ use clap::{Arg, ArgAction, Command};
 use serde_json::Value;
 use toml::de::{DeTable, DeValue};
 
+use super::durations;
 use super::unflagged::Unflagged;
 use turnpike_control::text_file;
+use turnpike_model::duration;
 
 /// Maximum size of a settings file, in bytes.
 const MAX_SIZE: u64 = 1 << 20;
@@ -50,6 +52,8 @@ enum Kind {
     Number,
     /// A number that release 0.2.0 accepted only in quotes.
     NumberOrText,
+    /// A number in the flag's unit, or a string with a unit.
+    Duration,
     Text,
     List,
 }
@@ -171,6 +175,8 @@ impl Kind {
         let numbers = [TypeId::of::<u32>(), TypeId::of::<u64>(), TypeId::of::<usize>()];
         if value == TypeId::of::<bool>() {
             Self::Boolean
+        } else if durations::unit_of(flag).is_some() {
+            Self::Duration
         } else if numbers.iter().any(|number| value == *number) {
             Self::Number
         } else if value == TypeId::of::<u16>() {
@@ -186,6 +192,7 @@ impl Kind {
         match self {
             Self::Boolean => "true or false",
             Self::Number | Self::NumberOrText => "an unquoted integer",
+            Self::Duration => "an unquoted integer, or a quoted duration such as \"30s\"",
             Self::Text => "a quoted string",
             Self::List => "a list of quoted strings",
         }
@@ -196,14 +203,14 @@ impl Kind {
         let text = |value: &DeValue<'_>| value.as_str().map(str::to_owned);
         match (self, value) {
             (Self::Boolean, DeValue::Boolean(value)) => Some(vec![value.to_string()]),
-            (Self::Number | Self::NumberOrText, DeValue::Integer(number)) => {
+            (Self::Number | Self::NumberOrText | Self::Duration, DeValue::Integer(number)) => {
                 let number = i128::from_str_radix(number.as_str(), number.radix()).ok()?;
                 Some(vec![number.to_string()])
             }
             (Self::List, DeValue::Array(values)) => {
                 values.iter().map(|value| text(value.get_ref())).collect()
             }
-            (Self::Text | Self::List | Self::NumberOrText, value) => {
+            (Self::Text | Self::List | Self::NumberOrText | Self::Duration, value) => {
                 text(value).map(|text| vec![text])
             }
             _ => None,
@@ -222,9 +229,16 @@ pub(super) fn words(key: &str, flag: &Arg, values: &[String]) -> Vec<String> {
 
 /// The values of a flag as JSON has them; null if there is none.
 pub(super) fn typed(flag: &Arg, values: Vec<String>) -> Value {
-    let kind = Kind::of(flag);
-    let mut values = values.into_iter().map(|value| match kind {
-        Kind::Boolean | Kind::Number => serde_json::from_str(&value).unwrap_or(value.into()),
+    let (kind, unit) = (Kind::of(flag), durations::unit_of(flag));
+    let in_unit =
+        |value: String| unit.and_then(|it| duration::in_unit(&value, it).ok()).unwrap_or(value);
+    // Scripts have always read `logs-days` as a string.
+    let is_text = flag.get_value_parser().type_id() == TypeId::of::<u16>();
+    let mut values = values.into_iter().map(in_unit).map(|value| match kind {
+        Kind::Duration if is_text => Value::from(value),
+        Kind::Boolean | Kind::Number | Kind::Duration => {
+            serde_json::from_str(&value).unwrap_or(value.into())
+        }
         Kind::Text | Kind::List | Kind::NumberOrText => Value::from(value),
     });
     if kind == Kind::List { values.collect() } else { values.next().unwrap_or_default() }

@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 
 use super::api::{Api, items, text};
 use super::target::{Target, addresses};
+use crate::durations;
 use crate::output::{self, Outcome};
 use turnpike_model::balancer::{HealthCheck, PoolSettings, attribute};
 use turnpike_model::json::{members, without_nulls};
@@ -35,30 +36,35 @@ pub(super) struct Options {
     #[arg(long, value_name = "PATH")]
     health_path: Option<String>,
     /// Time between health checks [default: 5].
-    #[arg(long, value_name = "SECONDS", value_parser = value_parser!(u32).range(1..=300))]
+    #[arg(long, value_name = "SECONDS",
+        value_parser = durations::seconds(value_parser!(u32).range(1..=300)))]
     health_interval: Option<u32>,
     /// How a node selects a target [default: round-robin].
     #[arg(long, value_enum)]
     algorithm: Option<Algorithm>,
     /// Time over which a new target ramps up to its full share of requests: 30 to 900, or 0 to
     /// disable [default: 0].
-    #[arg(long, value_name = "SECONDS")]
+    #[arg(long, value_name = "SECONDS",
+        value_parser = durations::seconds(value_parser!(u32)))]
     slow_start: Option<u32>,
     /// Time that a drained or removed target has to finish its requests [default: 300].
-    #[arg(long, value_name = "SECONDS")]
+    #[arg(long, value_name = "SECONDS",
+        value_parser = durations::seconds(value_parser!(u32)))]
     drain_seconds: Option<u32>,
     /// How often an idempotent request is sent again after its connection broke: 0 to 3 [default: 1].
     #[arg(long, value_name = "COUNT")]
     retries: Option<u32>,
     /// Also send a GET to another target if its own has responded to nobody for this long, or 0 to
     /// disable. The request may then run twice [default: 0].
-    #[arg(long, value_name = "SECONDS")]
+    #[arg(long, value_name = "SECONDS",
+        value_parser = durations::seconds(value_parser!(u32)))]
     hedge_seconds: Option<u32>,
     /// Consecutive failures that eject a target whose peers succeed: 3 to 20 [default: 5].
     #[arg(long, value_name = "COUNT")]
     eject_failures: Option<u32>,
     /// Duration of a target's first ejection [default: 30].
-    #[arg(long, value_name = "SECONDS")]
+    #[arg(long, value_name = "SECONDS",
+        value_parser = durations::seconds(value_parser!(u32)))]
     eject_seconds: Option<u32>,
     /// Share of the targets that can be ejected at a time, or 0 to disable ejection [default: 50].
     #[arg(long, value_name = "PERCENT")]

@@ -11,9 +11,11 @@ pub(super) mod throttles;
 
 use std::path::{Path, PathBuf};
 
+use crate::durations;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use turnpike_cluster::{MAX_VALIDITY, Repaired};
+use turnpike_model::duration::DurationUnit::Minutes;
 
 use super::endpoint::Admin;
 use super::output::Output;
@@ -57,9 +59,9 @@ enum Command {
     /// secret until the node has joined.
     Token {
         /// Lifetime of the token, up to one day.
-        #[arg(long, value_name = "MINUTES", default_value_t = 60,
-            value_parser = clap::value_parser!(u64).range(1..=MAX_VALIDITY.as_secs() / 60))]
-        valid_minutes: u64,
+        #[arg(long = "valid-minutes", value_name = "MINUTES", default_value = "60",
+            value_parser = durations::lifetime(Minutes, (MAX_VALIDITY.as_secs() / 60) as u32))]
+        valid_seconds: u32,
     },
     /// Promote a learner to a voter.
     Promote {
@@ -100,7 +102,8 @@ enum Command {
         ///
         /// The node closes at least 20 connections per second, so it finishes early if it has only
         /// a few.
-        #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(..=3600))]
+        #[arg(long, value_name = "SECONDS",
+            value_parser = durations::seconds(clap::value_parser!(u32).range(..=3600)))]
         over_seconds: Option<u32>,
         /// Return the node to service.
         #[arg(long, conflicts_with = "over_seconds")]
@@ -185,8 +188,8 @@ pub(super) async fn run(arguments: Arguments) -> anyhow::Result<()> {
             output.print(&status, cluster_status::table(&status))?;
             return if *check { cluster_status::check(&status) } else { Ok(()) };
         }
-        Command::Token { valid_minutes } => {
-            let asked = json!({"validSeconds": valid_minutes * 60});
+        Command::Token { valid_seconds } => {
+            let asked = json!({"validSeconds": valid_seconds});
             let made = remote()?.call("POST", "/_turnpike/cluster/token", Some(asked)).await?;
             return output.print(&made, text(&made["token"]));
         }

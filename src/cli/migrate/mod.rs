@@ -13,7 +13,7 @@ use turnpike_migration::{Migration, Options, Side};
 /// The IAM policy that allows everything that the command reads at the source.
 const SOURCE_POLICY: &str = include_str!("../../../docs/policies/migration-source.json");
 
-/// Copy APIs, keys, usage plans and usage from Amazon API Gateway or from another cluster.
+/// Copy APIs, keys, plans and usage from Amazon API Gateway or another cluster.
 ///
 /// The source is only read. Resources keep their IDs, and each stage serves what it serves at the
 /// source. Run the command again to resume it, or to copy what has changed. The report lists

@@ -5,13 +5,14 @@ use clap::Args;
 use serde_json::{Value, json};
 
 use super::api::Portal;
+use crate::durations;
 use crate::items::{api_key, choose, plan, table, time};
 use crate::output::{self, Outcome};
 use crate::remote::{Remote, encoded};
 use turnpike_import::all;
+use turnpike_model::duration::DurationUnit::Days;
 use turnpike_model::json::{items, text, without_nulls};
 
-const DAY: u32 = 86_400;
 const COLUMNS: [(&str, &str); 6] = [
     ("ID", "/id"),
     ("EMAIL", "/email"),
@@ -36,9 +37,9 @@ pub(super) struct Invite {
     #[arg(long, value_name = "KEY")]
     key: Option<String>,
     /// Days until the link expires, up to 30.
-    #[arg(long, value_name = "DAYS", default_value_t = 7,
-        value_parser = clap::value_parser!(u32).range(1..=30))]
-    valid_days: u32,
+    #[arg(long = "valid-days", value_name = "DAYS", default_value = "7",
+        value_parser = durations::lifetime(Days, 30))]
+    valid_seconds: u32,
 }
 
 /// A customer of a portal.
@@ -75,7 +76,7 @@ impl Invite {
     pub(super) async fn run(&self, remote: &Remote) -> Outcome {
         let target = format!("{}/invitations", self.portal.path(remote).await?);
         let mut body =
-            json!({"email": self.email, "name": self.name, "validSeconds": self.valid_days * DAY});
+            json!({"email": self.email, "name": self.name, "validSeconds": self.valid_seconds});
         if let Some(key) = &self.key {
             body["key"] = api_key(remote, key).await?.into();
         }

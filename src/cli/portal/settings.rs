@@ -7,6 +7,7 @@ use clap::Args;
 use serde_json::{Value, json};
 
 use super::api::Portal;
+use crate::durations;
 use crate::items::time;
 use crate::output::Outcome;
 use crate::remote::Remote;
@@ -22,7 +23,8 @@ pub(super) struct Accounts {
     #[arg(long, value_name = "true|false")]
     open_sign_up: Option<bool>,
     /// Seconds for which a customer's previous key works after a roll.
-    #[arg(long, value_name = "SECONDS")]
+    #[arg(long, value_name = "SECONDS",
+        value_parser = durations::seconds(clap::value_parser!(u32)))]
     grace_period_seconds: Option<u32>,
 }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 use clap::Args;
 use rustix::process::{Resource, getrlimit};
 
+use crate::durations;
 use crate::headings::BACKENDS;
 use turnpike_node::Backends;
 
@@ -24,12 +25,12 @@ pub(crate) struct BackendFlags {
     /// connection reuse.
     #[arg(long, help_heading = BACKENDS, env = "TURNPIKE_BACKEND_IDLE_TIMEOUT",
         value_name = "SECONDS", default_value_t = 50,
-        value_parser = clap::value_parser!(u64).range(..=86_400))]
+        value_parser = durations::seconds(clap::value_parser!(u64).range(..=86_400)))]
     backend_idle_timeout: u64,
     /// Time without a message in either direction after which a gRPC call ends.
     #[arg(long, help_heading = BACKENDS, env = "TURNPIKE_GRPC_IDLE_SECONDS",
         value_name = "SECONDS", default_value_t = 600,
-        value_parser = clap::value_parser!(u64).range(1..=604_800))]
+        value_parser = durations::seconds(clap::value_parser!(u64).range(1..=604_800)))]
     grpc_idle_seconds: u64,
     /// Maximum number of requests in flight to one backend pool.
     ///

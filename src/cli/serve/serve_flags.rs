@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
+use crate::durations;
 use clap::Args;
 use turnpike_cluster::RESERVE;
 
@@ -88,11 +89,13 @@ pub(crate) struct Arguments {
     /// Set it to the time that your load balancer needs to notice a failing health check. Time in
     /// which the node was drained counts. SIGINT (Ctrl-C) or a second signal skips the delay.
     #[arg(long, help_heading = NODE, env = "TURNPIKE_SHUTDOWN_DELAY_SECONDS", value_name = "SECONDS",
-        default_value_t = 5, value_parser = clap::value_parser!(u64).range(..=3600))]
+        default_value_t = 5,
+        value_parser = durations::seconds(clap::value_parser!(u64).range(..=3600)))]
     pub(crate) shutdown_delay_seconds: u64,
     /// Maximum time to wait for requests in flight during shutdown.
     #[arg(long, help_heading = NODE, env = "TURNPIKE_DRAIN_SECONDS", value_name = "SECONDS",
-        default_value_t = 30)]
+        default_value_t = 30,
+        value_parser = durations::seconds(clap::value_parser!(u64)))]
     pub(crate) drain_seconds: u64,
     /// Gateway address, which serves APIs.
     #[arg(long, help_heading = LISTENERS, env = "TURNPIKE_GATEWAY", value_name = "IP:PORT",
@@ -177,7 +180,8 @@ pub(crate) struct Arguments {
     /// This applies to --bootstrap. If a cluster expects a member at the node's address,
     /// the node has lost its data, and joins that cluster instead.
     #[arg(long, help_heading = CLUSTER, env = "TURNPIKE_BOOTSTRAP_WAIT_MS", value_name = "MS",
-        default_value_t = 1500, value_parser = clap::value_parser!(u64).range(..=600_000))]
+        default_value_t = 1500,
+        value_parser = durations::millis(clap::value_parser!(u64).range(..=600_000)))]
     pub(crate) bootstrap_wait_ms: u64,
     /// Join an existing cluster through any of these members.
     ///
@@ -213,18 +217,20 @@ pub(crate) struct Arguments {
     ///
     /// The default is 120 seconds. This flag requires --ephemeral.
     #[arg(long, help_heading = CLUSTER, env = "TURNPIKE_EPHEMERAL_TIMEOUT_SECONDS",
-        value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(3..=86_400))]
+        value_name = "SECONDS",
+        value_parser = durations::seconds(clap::value_parser!(u64).range(3..=86_400)))]
     pub(crate) ephemeral_timeout_seconds: Option<u64>,
     /// Maximum time that a deployment waits for all live nodes to serve it.
     #[arg(long, help_heading = CLUSTER, env = "TURNPIKE_SETTLE_SECONDS", value_name = "SECONDS",
-        default_value_t = 10)]
+        default_value_t = 10,
+        value_parser = durations::seconds(clap::value_parser!(u64)))]
     pub(crate) settle_seconds: u64,
     /// Round-trip time between nodes plus disk sync time, in milliseconds.
     ///
     /// Timeouts between nodes are extended by four times this value. By default, each node measures
     /// it.
     #[arg(long, help_heading = CLUSTER, env = "TURNPIKE_CLUSTER_DELAY_MS", value_name = "MS",
-        value_parser = clap::value_parser!(u64).range(..=10_000))]
+        value_parser = durations::millis(clap::value_parser!(u64).range(..=10_000)))]
     pub(crate) cluster_delay_ms: Option<u64>,
     #[command(flatten)]
     pub(crate) secret_files: SecretFiles,
@@ -241,7 +247,7 @@ pub(crate) struct Arguments {
     /// also caps the timeout of transparent APIs.
     #[arg(long, help_heading = LIMITS, env = "TURNPIKE_MAX_INTEGRATION_TIMEOUT_MS",
         value_name = "MS", default_value_t = 29_000,
-        value_parser = clap::value_parser!(u64).range(50..=900_000))]
+        value_parser = durations::millis(clap::value_parser!(u64).range(50..=900_000)))]
     pub(crate) max_integration_timeout_ms: u64,
     /// Maximum size of a request body.
     ///
@@ -290,7 +296,8 @@ pub(crate) struct Arguments {
     /// If a worker thread's backlog exceeds this time for five times as long, the thread rejects the
     /// excess API requests with 503. Pass 0 to turn load shedding off.
     #[arg(long, help_heading = LIMITS, env = "TURNPIKE_SHED_DELAY_MS", value_name = "MS",
-        default_value_t = Shedder::DELAY_MS, value_parser = shed_delay)]
+        default_value_t = Shedder::DELAY_MS,
+        value_parser = durations::millis(shed_delay))]
     pub(crate) shed_delay_ms: u64,
     /// Disk space to keep free for the data directory.
     ///
@@ -370,7 +377,8 @@ pub(crate) struct Arguments {
     ///
     /// The delay doubles before the second retry.
     #[arg(long, help_heading = FUNCTIONS, env = "TURNPIKE_FUNCTIONS_RETRY_SECONDS",
-        value_name = "SECONDS", default_value_t = Settings::RETRY_SECONDS)]
+        value_name = "SECONDS", default_value_t = Settings::RETRY_SECONDS,
+        value_parser = durations::seconds(clap::value_parser!(u64)))]
     pub(crate) functions_retry_seconds: u64,
     /// Source of the AWS credentials for functions: none, node or role.
     ///
@@ -386,7 +394,7 @@ pub(crate) struct Arguments {
     /// Period over which connections are gradually closed during shutdown.
     #[arg(long, help_heading = WEBSOCKET, env = "TURNPIKE_WEBSOCKET_DRAIN_SECONDS",
         value_name = "SECONDS", default_value_t = 10,
-        value_parser = clap::value_parser!(u64).range(..=3600))]
+        value_parser = durations::seconds(clap::value_parser!(u64).range(..=3600)))]
     pub(crate) websocket_drain_seconds: u64,
     #[command(flatten)]
     pub(crate) telemetry: TelemetryFlags,

@@ -6,6 +6,7 @@ use std::time::Duration;
 use anyhow::Context;
 use clap::{Args, value_parser};
 
+use crate::durations;
 use crate::headings::TELEMETRY;
 use crate::secrets::contents;
 use turnpike_control::text_file;
@@ -26,7 +27,8 @@ pub(crate) struct TelemetryFlags {
     ///
     /// This limit applies even if a log group has a longer retention period.
     #[arg(long, help_heading = TELEMETRY, env = "TURNPIKE_LOGS_DAYS", value_name = "DAYS",
-        default_value_t = TelemetryConfig::LOG_DAYS, value_parser = value_parser!(u16).range(1..))]
+        default_value_t = TelemetryConfig::LOG_DAYS,
+        value_parser = durations::days(value_parser!(u16).range(1..)))]
     logs_days: u16,
     /// Also send log group events to this destination.
     ///
@@ -74,7 +76,7 @@ pub(crate) struct TelemetryFlags {
     /// Interval between deliveries of audit trail files.
     #[arg(long, help_heading = TELEMETRY, env = "TURNPIKE_AUDIT_SECONDS", value_name = "SECONDS",
         default_value_t = TelemetryConfig::default().audit_interval.as_secs(),
-        value_parser = value_parser!(u64).range(1..=3600))]
+        value_parser = durations::seconds(value_parser!(u64).range(1..=3600)))]
     audit_seconds: u64,
 }
 

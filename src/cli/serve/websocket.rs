@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 
+use crate::durations;
 use crate::headings::WEBSOCKET;
 use turnpike_node::{Connections, ResumeSettings};
 
@@ -26,7 +27,7 @@ pub(crate) struct WebSocket {
     /// A connection is idle while no message is sent in either direction. The close code is 1001.
     #[arg(long, help_heading = WEBSOCKET, env = "TURNPIKE_WEBSOCKET_IDLE_SECONDS",
         value_name = "SECONDS", default_value_t = 600,
-        value_parser = clap::value_parser!(u32).range(1..))]
+        value_parser = durations::seconds(clap::value_parser!(u32).range(1..)))]
     websocket_idle_seconds: u32,
     /// Whether a client's pings reset the idle timeout.
     #[arg(long, help_heading = WEBSOCKET, env = "TURNPIKE_WEBSOCKET_PINGS_COUNT",
@@ -37,7 +38,7 @@ pub(crate) struct WebSocket {
     /// After this time, the connection is closed with code 1001 even if it is active.
     #[arg(long, help_heading = WEBSOCKET, env = "TURNPIKE_WEBSOCKET_LIFETIME_SECONDS",
         value_name = "SECONDS", default_value_t = 7200,
-        value_parser = clap::value_parser!(u32).range(1..))]
+        value_parser = durations::seconds(clap::value_parser!(u32).range(1..)))]
     websocket_lifetime_seconds: u32,
     /// How to handle binary messages.
     #[arg(long, help_heading = WEBSOCKET, env = "TURNPIKE_WEBSOCKET_BINARY", value_name = "MODE",
@@ -55,7 +56,7 @@ pub(crate) struct WebSocket {
     /// After this time, $disconnect runs. It applies to stages with the tag websocket-resume=on.
     #[arg(long, help_heading = WEBSOCKET, env = "TURNPIKE_WEBSOCKET_RESUME_SECONDS",
         value_name = "SECONDS", default_value_t = ResumeSettings::WINDOW_SECONDS,
-        value_parser = clap::value_parser!(u32).range(1..=3600))]
+        value_parser = durations::seconds(clap::value_parser!(u32).range(1..=3600)))]
     websocket_resume_seconds: u32,
     /// Maximum size of a resumable connection's unacknowledged messages.
     ///

@@ -5,6 +5,7 @@ use clap::builder::PossibleValuesParser;
 use clap::{Args, value_parser};
 
 use turnpike_control::text_file;
+use turnpike_model::duration::{self, DurationUnit};
 use turnpike_model::key_sources::{KEY_SOURCES_TAG, KeySource};
 use turnpike_model::transparent::{
     BACKEND_HOST_TAG, BackendHost, CREDENTIAL_TAG, MAX_REQUEST_MIB, MAX_REQUEST_TAG,
@@ -15,6 +16,12 @@ use turnpike_model::transparent::{
 pub const SERVICE_HEADING: &str = "Transparent APIs";
 /// Maximum length of a credential, in bytes: the limit of a standard parameter.
 pub const MAX_CREDENTIAL: usize = 4096;
+
+fn timeout(text: &str) -> Result<u32, String> {
+    let seconds = duration::in_unit(text, DurationUnit::Seconds)?.parse().ok();
+    let seconds = seconds.filter(|it| (1..=MAX_TIMEOUT_SECONDS).contains(it));
+    seconds.ok_or_else(|| format!("expected 1 to {MAX_TIMEOUT_SECONDS} seconds"))
+}
 
 /// The options that become tags of an HTTP API. A later import without an option keeps its tag.
 #[derive(Args)]
@@ -27,8 +34,7 @@ pub(crate) struct ServiceOptions {
         value_parser = value_parser!(u32).range(1..=MAX_REQUEST_MIB.into()))]
     max_request_mib: Option<u32>,
     /// End an exchange after this time without data [default: 3600].
-    #[arg(long, help_heading = SERVICE_HEADING, value_name = "SECONDS",
-        value_parser = value_parser!(u32).range(1..=MAX_TIMEOUT_SECONDS.into()))]
+    #[arg(long, help_heading = SERVICE_HEADING, value_name = "SECONDS", value_parser = timeout)]
     timeout_seconds: Option<u32>,
     /// The Host header for the backend [default: own if the backend needs it, otherwise public].
     #[arg(long, help_heading = SERVICE_HEADING, value_name = "HOST",
