@@ -4,6 +4,7 @@ use futures_util::future::join_all;
 
 use super::api::{self, import};
 use super::prelude::*;
+use super::problems::API_SUMMARY;
 use turnpike_reference::summary;
 
 /// Maximum number of stages that the list shows for one API.
@@ -132,9 +133,12 @@ pub(super) async fn create(visit: &Visit) -> Result<Page<'_>> {
     Ok(page)
 }
 
-/// Leads to the first page of an API.
+/// Leads to the first page of an API. That is its routes while it has no stage, or if the user may
+/// read only parts of it.
 pub(super) async fn open(visit: &Visit) -> Result<Page<'_>> {
-    Ok(leading_to(visit, if visit.name("apis") == "apis" { "./routes" } else { "./resources" }))
+    let has_stages = visit.get(API_SUMMARY).await.is_ok_and(|it| !it.list("stages").is_empty());
+    let page = if has_stages { "summary" } else { api::routes_page(visit) };
+    Ok(leading_to(visit, &format!("./{page}")))
 }
 
 /// Leads to a stage of an API whose protocol is not known.

@@ -22,6 +22,7 @@ mod plans;
 mod pools;
 mod portals;
 mod prelude;
+mod problems;
 mod requests;
 mod rest;
 mod search;
@@ -94,6 +95,7 @@ routes! {
     "/apis/new" => apis::create,
     "/stages/{api}/{stageName}" => apis::find_stage,
     "/{apis}/{api}" => apis::open,
+    "/{apis}/{api}/summary" => api::summary::show,
     "/{apis}/{api}/settings" => api::settings::show,
     "/{apis}/{api}/import" => api::import::show,
     "/{apis}/{api}/dashboard" => metrics::dashboard::show,

@@ -1,8 +1,8 @@
-//! The first page: traffic, errors, latencies and the health of the cluster, live.
+//! The first page: the current problems, and then traffic, rollouts and nodes, live.
 
 use super::metrics::{self, Graph};
 use super::prelude::*;
-use super::{alarms, apis, nodes, warnings};
+use super::{alarms, apis, nodes, problems};
 use crate::view::chart::Event;
 
 /// Maximum number of APIs of each version in the charts, and of stages in the table.
@@ -16,7 +16,7 @@ const ROLLOUTS: [view::Column<'_>; 6] = [
     Id("Deployment", "deploymentId"),
     Figure("Canary traffic (%)", "percentTraffic"),
     Time("Last decision", "decidedAt"),
-    Text("Reason", "reason"),
+    Shown("Reason", "", view::rollout_reason),
 ];
 /// Maximum number of rollbacks that get a banner.
 const MAX_BANNERS: usize = 3;
@@ -26,7 +26,8 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let mut page = Page::new(visit, "Overview").live();
     page.buttons.push(apis::button(visit));
     let activity = visit.get("turnpike GetActivity GET /_turnpike/activity");
-    let (activity, status) = tokio::join!(activity, nodes::status(visit));
+    let problems = visit.get("turnpike GetProblems GET /_turnpike/problems");
+    let (activity, status, problems) = tokio::join!(activity, nodes::status(visit), problems);
     page.parts.push(activity.as_ref().map_or_else(view::problem, tiles));
     let activity = activity.unwrap_or_default();
     let busiest = activity.list("stages").chunks(MAX_SHOWN).next().unwrap_or_default();
@@ -61,13 +62,12 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
         page.table("Rollouts in progress or in the last day", Vec::new(), &ROLLOUTS, &rollouts, "");
     }
     let ringing = if can_list { alarms::ringing(visit).await } else { Markup::default() };
-    let mistakes = if can_list { warnings::banner(visit).await } else { Markup::default() };
-    let health = status.as_ref().map(nodes::health).unwrap_or_default();
-    page.parts.insert(
-        0,
-        html! { div.parts { (health) (ringing) (rollbacks(visit, &rollouts)) (mistakes) } },
-    );
-    let members = status.map(|it| view::table(visit, &nodes::COLUMNS, it.list("members"), ""));
+    let problems = problems.map_or_else(|it| view::problem(&it), |it| problems::list(visit, &it));
+    page.parts
+        .insert(0, html! { div.parts { (problems) (ringing) (rollbacks(visit, &rollouts)) } });
+    let members = status.map(|it| {
+        html! { (nodes::health(&it)) (view::table(visit, &nodes::COLUMNS, it.list("members"), "")) }
+    });
     page.part("Nodes", Vec::new(), members);
     Ok(page)
 }
@@ -111,7 +111,7 @@ fn rollbacks(visit: &Visit, rollouts: &[Value]) -> Markup {
             p.note.warn {
                 a href=(visit.href_of(CANARY, rollout)) { strong { (short(rollout.str("label"))) } }
                 " was rolled back at " (view::time(&rollout["decidedAt"])) ": "
-                (view::sentence(&rollout["reason"]))
+                (view::sentence(rollout.get("summary").filter(|it| it.is_string()).unwrap_or(&rollout["reason"])))
             }
         }
     }

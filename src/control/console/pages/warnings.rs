@@ -23,16 +23,3 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
     });
     Ok(page)
 }
-
-/// A banner that links to the page, if there is a warning that the user may read.
-pub(super) async fn banner(visit: &Visit) -> Markup {
-    let count = visit.get(LIST).await.ok().and_then(|found| found["count"].as_u64());
-    html! {
-        @if let Some(count @ 1..) = count {
-            p.note.warn {
-                "Settings that may have no effect: " (count) ". "
-                a href=(visit.href("/warnings")) { "Review the warnings" } "."
-            }
-        }
-    }
-}

@@ -34,6 +34,15 @@ pub(crate) fn sentence(value: &Value) -> Markup {
     html! { bdi { (clipped(&value.text(""), 10 * SHORT)) } }
 }
 
+/// The reason of a rollout's decision: one sentence, with the statistics below it.
+pub(crate) fn rollout_reason(decision: &Value) -> Markup {
+    let reason = sentence(&decision["reason"]);
+    match decision["summary"].is_string() {
+        true => html! { (sentence(&decision["summary"])) br; small { (reason) } },
+        false => reason,
+    }
+}
+
 /// Somebody's text with its lines. It scrolls, also by keyboard.
 pub(crate) fn block(text: &str) -> Markup {
     html! { pre tabindex="0" { (clipped(text, LONG)) } }
@@ -66,6 +75,8 @@ pub(crate) fn badge(word: &str) -> Markup {
         _ if is_among("healthy published") => "good",
         _ if is_among("degraded draining unknown") => "warn",
         _ if is_among("unhealthy ejected suspended") => "bad",
+        _ if is_among("critical failing") => "bad",
+        _ if is_among("warning") => "warn",
         _ if is_among("allow") => "good",
         _ if is_among("count") => "warn",
         _ if is_among("block") => "bad",

@@ -21,7 +21,10 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     );
     let form =
         form("import", "Import", api.is_rest(), fields).with(json!({"api": visit.name("api")}));
-    page.inline("Update the API from OpenAPI", form.then(".."));
+    page.inline(
+        "Update the API from OpenAPI",
+        form.then(&format!("../{}", super::routes_page(visit))),
+    );
     Ok(page)
 }
 

@@ -6,6 +6,7 @@ pub(super) mod import;
 pub(super) mod models;
 pub(super) mod settings;
 pub(super) mod stage_names;
+pub(super) mod summary;
 pub(super) mod undeployed;
 
 use super::prelude::*;
@@ -21,8 +22,20 @@ pub(super) enum Protocol {
 
 use Protocol::{Http, Rest, WebSocket};
 
+impl Protocol {
+    /// The protocol with a name of the control plane. Version 1 gives REST APIs none.
+    fn named(name: &str) -> Self {
+        match name {
+            "HTTP" => Http,
+            "WEBSOCKET" => WebSocket,
+            _ => Rest,
+        }
+    }
+}
+
 /// The pages of an API, and the protocols that have them.
-const PAGES: [(&str, &str, &[Protocol]); 14] = [
+const PAGES: [(&str, &str, &[Protocol]); 15] = [
+    ("Summary", "summary", &[Rest, Http, WebSocket]),
     ("Resources", "resources", &[Rest]),
     ("Routes", "routes", &[Http, WebSocket]),
     ("Integrations", "integrations", &[Http, WebSocket]),
@@ -55,11 +68,7 @@ impl<'v> Api<'v> {
             "restapis" => visit.get("apigateway GetRestApi GET /restapis/{restApiId}").await?,
             _ => visit.get("apigatewayv2 GetApi GET /v2/apis/{apiId}").await?,
         };
-        let protocol = match shown.str("protocolType") {
-            "HTTP" => Http,
-            "WEBSOCKET" => WebSocket,
-            _ => Rest,
-        };
+        let protocol = Protocol::named(shown.str("protocolType"));
         Ok(Self { visit, protocol, shown, undeployed: Undeployed::of(visit).await })
     }
 
@@ -116,6 +125,11 @@ impl<'v> Api<'v> {
         let url = if self.protocol == WebSocket { url.replacen("http", "ws", 1) } else { url };
         if stage == "$default" { url } else { format!("{url}/{stage}") }
     }
+}
+
+/// The last segment of the page with the routes of the API that the path names.
+pub(super) fn routes_page(visit: &Visit) -> &'static str {
+    if visit.name("apis") == "apis" { "routes" } else { "resources" }
 }
 
 /// The APIs of both versions, each with `id`, `protocol`, and `apis` for its address. Fails if

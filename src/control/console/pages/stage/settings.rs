@@ -3,7 +3,7 @@
 use super::{BASE, UPDATE, methods};
 use crate::pages::api::Api;
 use crate::pages::prelude::*;
-use crate::pages::{tags, web_acls};
+use crate::pages::{problems, tags, web_acls};
 
 /// The format of a new access log.
 const FORMAT: &str = "$context.requestId $context.identity.sourceIp $context.httpMethod \
@@ -16,6 +16,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let delete = api.operation("DeleteStage DELETE ~/stages/{stageName}");
     page.action(Form::delete("stage", name, &delete));
     page.primary(api.deploy().await);
+    page.parts.extend(problems::of_stage(visit).await);
     page.plain(view::facts(&[
         ("Invoke URL", view::copyable(&api.url(name))),
         ("Active deployment", short(stage.str("deploymentId"))),

@@ -64,7 +64,7 @@ async fn records(page: &mut Page<'_>, standing: &Value) {
         Time("Time", "at"),
         Badge("Decision", "action"),
         Figure("Canary traffic (%)", "percentTraffic"),
-        Shown("Reason", "reason", view::sentence),
+        Shown("Reason", "", view::rollout_reason),
     ];
     page.table("Decisions", Vec::new(), &columns, &decisions, "");
     page.card("Plan", Vec::new(), status::plan(standing.at("rollout/plan")));
@@ -76,7 +76,7 @@ async fn records(page: &mut Page<'_>, standing: &Value) {
         Id("Base", "baseDeploymentId"),
         Id("Canary", "deploymentId"),
         Time("Ended", "last/at"),
-        Shown("Reason", "last/reason", view::sentence),
+        Shown("Reason", "last", view::rollout_reason),
     ];
     if !earlier.is_empty() {
         page.table("Earlier rollouts", Vec::new(), &columns, &earlier, "");
