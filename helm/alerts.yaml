@@ -145,16 +145,17 @@ groups:
             < (turnpike_store_reserve_bytes or 0 * turnpike_store_free_bytes)
           and turnpike_store_free_bytes < turnpike_store_free_bytes offset 6h
           and turnpike_store_free_bytes < turnpike_store_free_bytes offset 1h
+          or turnpike_store_free_bytes < 2 * turnpike_store_reserve_bytes
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "The disk on {{ $labels.instance }} is predicted to fill up within two days"
+          summary: "The disk on {{ $labels.instance }} is nearly full, or is predicted to fill up within two days"
           runbook: docs/alerts.md#turnpikediskfillsup
           runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikediskfillsup'
       - alert: TurnpikeDiskFull
         expr: |
           turnpike_store_free_bytes < 128 * 1024 * 1024
-          or turnpike_store_free_bytes < 2 * turnpike_store_reserve_bytes
+          or turnpike_store_free_bytes < turnpike_store_reserve_bytes
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -311,6 +312,7 @@ groups:
       - alert: TurnpikeRolloutWaits
         expr: |
           turnpike:rollout_waits == 1
+          or group by (namespace, job, api, stage) (turnpike_rollout_info{state=~"held|paused"})
         for: 1h
         labels: {severity: warning}
         annotations:

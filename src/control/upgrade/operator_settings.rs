@@ -31,6 +31,12 @@ const ROLLOUTS: Rule<'_> = Rule::notice(
      during a rollout applies to both sides.",
     "To roll the canary out over a later deployment, start its rollout again.",
 );
+const CANARY_ALERTS: Rule<'_> = Rule::notice(
+    "canary-alerts",
+    "With this release's alerting rules, TurnpikeErrorBudgetBurns counts a canary in its stage, and \
+     no longer has the label stage=\"NAME/Canary\".",
+    "If a route or a silence in Alertmanager matches that label, make it match the stage's name.",
+);
 const DORMANT_TAGS: Rule<'_> = Rule::notice(
     "dormant-tags",
     "These tags have the names of settings. They stay without effect until a call sets them again, \
@@ -84,6 +90,9 @@ fn check_stage(
     let is_running = served.canary.as_ref().is_some_and(|canary| canary.trial.is_some());
     if is_running || stage.tag(ROLLOUT_TAG).is_some() {
         findings.add(ROLLOUTS, api.clone(), [format!("stage {name}")]);
+    }
+    if served.canary.is_some() || stage.tag(ROLLOUT_TAG).is_some() {
+        findings.add(CANARY_ALERTS, api.clone(), [format!("stage {name}")]);
     }
     let places = dormant(stage).map(|tag| format!("{tag} of stage {name}"));
     findings.add_parts(DORMANT_TAGS, api.clone(), places);

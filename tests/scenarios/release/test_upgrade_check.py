@@ -62,6 +62,7 @@ FROM_0_3 = {
     ("notice", "allowed-paths"): {"extension"},
     ("notice", "ambiguous-paths"): {"whole API"},
     ("notice", "aws-rejections"): {"--aws-rejections"},
+    ("notice", "canary-alerts"): {"rollout"},
     ("notice", "control-bodies"): {"--control-bodies-mib"},
     ("notice", "emulator-buckets"): {"--aws-endpoint", "uploads"},
     ("notice", "emulator-calls"): {"env --aws-endpoint"},
@@ -96,6 +97,7 @@ WITH_REMEDIES = {
 FROM_0_4 = {
     ("notice", "allowed-paths"): {"allowing ACL"},
     ("notice", "audit-names"): {"--aws-endpoint"},
+    ("notice", "canary-alerts"): {"rollout"},
     ("notice", "ended-rollouts"): {"rollout"},
     ("notice", "folder-grants"): {"folder"},
     ("notice", "forwarded-actions"): {"uploader", "table", "no-acl", "buckets", "public", "region"},
