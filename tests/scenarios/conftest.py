@@ -59,6 +59,7 @@ LONGEST = (
     "test_terraform",
     "test_deploy_tools",
     "test_supervisors",
+    "test_outages",
     "test_slow_links",
     "test_charges",
     "test_console",
