@@ -39,6 +39,16 @@ groups:
               and changes(process_start_time_seconds[15m]) <= 1
               and on (namespace, job, instance) turnpike_build_info
           )
+      # Rejections that have gone on for a quarter of an hour page although members keep changing.
+      - record: turnpike:members_settling
+        expr: |
+          turnpike:members_changing
+          unless on (namespace, job) count_over_time((
+            sum by (namespace, job) (
+              rate(turnpike_gateway_responses_total{type="CLUSTER_UNAVAILABLE"}[2m])
+              or rate(turnpike_plan_requests_total{outcome="undecided"}[2m])
+            ) > 0
+          )[15m:1m]) >= 15
       - alert: TurnpikeNoLeader
         expr: |
           max by (namespace, job) (turnpike_cluster_has_leader) == 0
@@ -165,7 +175,7 @@ groups:
       - alert: TurnpikeQuotaLeasesStarve
         expr: |
           sum by (namespace, job, plan) (rate(turnpike_plan_requests_total{outcome="undecided"}[2m])) > 0
-            unless on (namespace, job) turnpike:members_changing
+            unless on (namespace, job) turnpike:members_settling
           or sum by (namespace, job) (turnpike_plans_cut_off) > 0
         for: 5m
         labels: {severity: critical}
@@ -181,7 +191,7 @@ groups:
         # A lost member causes such rejections for about ten seconds, which needs no operator.
         expr: |
           sum by (namespace, job, api, stage) (rate(turnpike_gateway_responses_total{type="CLUSTER_UNAVAILABLE"}[2m])) > 0
-          unless on (namespace, job) turnpike:members_changing
+          unless on (namespace, job) turnpike:members_settling
         for: 3m
         labels: {severity: critical}
         annotations:
@@ -414,6 +424,7 @@ groups:
             API
             {{ range printf `topk(1, turnpike_api_info{namespace=%q,job=%q,api=%q})` $labels.namespace $labels.job $labels.api | query }}{{ .Labels.name }} {{ end }}({{ $labels.api }}/{{ $labels.stage }})
             is returning 5xx for {{ $value | humanizePercentage }} of requests
+            {{- range printf `turnpike:errors:ratio_rate5m{namespace=%q,job=%q,api=%q,stage="%s/Canary"} > 0` $labels.namespace $labels.job $labels.api $labels.stage | query }}; its canary for {{ .Value | humanizePercentage }}{{ end }}
           runbook: docs/alerts.md#turnpikeerrorbudgetburns
           runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikeerrorbudgetburns'
       - alert: TurnpikeErrorBudgetBurns
@@ -470,6 +481,25 @@ groups:
             are failing for {{ $value | humanizePercentage }} of requests: {{ $labels.reason }}
           runbook: docs/alerts.md#turnpikeintegrationfails
           runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikeintegrationfails'
+      - alert: TurnpikeBackendHangs
+        # Anybody can abandon requests, but only a fault also stops the successes of other callers.
+        expr: |
+          sum by (namespace, job, api, stage) (rate(turnpike_gateway_responses_total{type="CLIENT_CLOSED_REQUEST",stage!~".+/Canary"}[2m]))
+            / sum by (namespace, job, api, stage) (rate(turnpike_requests_total[2m])) > 0.5
+          unless on (namespace, job, api, stage) (
+            sum by (namespace, job, api, stage) (rate(turnpike_requests_total{status="2xx"}[2m]))
+            > on (namespace, job, api, stage) 0.25 * turnpike:responses:rate{window="6h",status="2xx"}
+          )
+          and on (namespace, job, api, stage) turnpike:responses:rate{window="6h",status="2xx"} > 0
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            Callers of API
+            {{ range printf `topk(1, turnpike_api_info{namespace=%q,job=%q,api=%q})` $labels.namespace $labels.job $labels.api | query }}{{ .Labels.name }} {{ end }}({{ $labels.api }}/{{ $labels.stage }})
+            give up on {{ $value | humanizePercentage }} of requests before the backend responds
+          runbook: docs/alerts.md#turnpikebackendhangs
+          runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikebackendhangs'
       - alert: TurnpikeClientErrorsSurge
         expr: |
           turnpike:client_errors:ratio_rate5m > 0.25

@@ -2,14 +2,13 @@
 
 use serde_json::Value;
 
-use super::items::api_or_id;
 use super::output::{self, Output};
 use super::remote::{Remote, encoded};
 use super::status;
 use turnpike_model::json::{items, text, written};
 
 pub(super) async fn show(remote: &Remote, api: &str, output: Output) -> anyhow::Result<()> {
-    let path = format!("/_turnpike/apis/{}", encoded(&api_or_id(remote, api).await?));
+    let path = format!("/_turnpike/apis/{}", encoded(api));
     let api = status::get(remote, &path).await?;
     let [name, id, kind] = ["name", "id", "type"].map(|field| text(&api[field]));
     let mut lines = vec![format!("{name} ({id}), {kind} API"), String::new()];

@@ -4,9 +4,11 @@ use clap::Args;
 use serde_json::Value;
 
 use super::endpoint::Admin;
-use super::items::{api_or_id, explain_stage};
+use super::items::explain_stage;
 use super::output::{self, Output};
 use super::remote::encoded;
+use turnpike_import::Client;
+use turnpike_import::apis::find_any;
 use turnpike_model::json::{items, written};
 use turnpike_observe::clock::rfc3339;
 
@@ -36,7 +38,18 @@ pub(super) struct Arguments {
 
 pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let remote = arguments.admin.remote()?;
-    let api = api_or_id(&remote, &arguments.api).await?;
+    let api = match find_any(&remote, &arguments.api).await {
+        // A user who may not list APIs can still specify an ID.
+        Err(error) if remote.status_of(&error) == Some(403) => arguments.api.clone(),
+        // Listing APIs needs a majority. Failures matter most when there is none.
+        Err(error) if remote.status_of(&error) == Some(503) => {
+            output::mention(
+                "warning: the cluster has no majority, so only an API's ID is accepted",
+            );
+            arguments.api.clone()
+        }
+        found => found?,
+    };
     let (stage, limit) = (encoded(&arguments.stage), arguments.limit);
     let mut path = format!("/_turnpike/failures/{}/{stage}?limit={limit}", encoded(&api));
     if let Some(status) = &arguments.status {

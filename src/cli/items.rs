@@ -11,20 +11,6 @@ use turnpike_model::json::text;
 use turnpike_model::spelling::likely;
 use turnpike_observe::clock::rfc3339;
 
-/// The ID of an API, for a command that also works without a majority or the right to list APIs.
-pub(super) async fn api_or_id(remote: &Remote, api: &str) -> anyhow::Result<String> {
-    match find_any(remote, api).await {
-        Err(error) if remote.status_of(&error) == Some(403) => Ok(api.to_owned()),
-        Err(error) if remote.status_of(&error) == Some(503) => {
-            output::mention(
-                "warning: the cluster has no majority, so only an API's ID is accepted",
-            );
-            Ok(api.to_owned())
-        }
-        found => found,
-    }
-}
-
 /// The ID of the API with this name or ID, which may be a WebSocket API. Fails unless the API has
 /// the stage.
 pub(super) async fn api_with_stage(

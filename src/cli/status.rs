@@ -82,7 +82,10 @@ pub(super) fn problems(list: &Value) -> Vec<String> {
         }
     }
     if lines.is_empty() {
-        lines.push("No current problems.".to_owned());
+        lines.push(match items(&list["gaps"]) {
+            [] => "No current problems.".to_owned(),
+            _ => "No problems were found, but the list may be incomplete.".to_owned(),
+        });
     }
     lines
 }

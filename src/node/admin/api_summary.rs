@@ -5,7 +5,7 @@
 use serde_json::{Value, json};
 
 use super::guard::Context;
-use crate::problems::{self, Problem, RecentChange, Severity, Viewer};
+use crate::problems::{self, Problem, ProblemKind, RecentChange, Severity, Viewer};
 use turnpike_apigateway::readers;
 use turnpike_catalog::{Catalog, keys};
 use turnpike_control::stage_path;
@@ -13,7 +13,7 @@ use turnpike_control::wire::{Answer, Error};
 use turnpike_http::client::Origin;
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::local_hosts;
-use turnpike_model::rest::{BasePathMapping, RoutingMode, UsagePlan, name_in_label};
+use turnpike_model::rest::{BasePathMapping, RoutingMode, Strings, UsagePlan, name_in_label};
 use turnpike_model::tags::Tagged;
 use turnpike_model::text::counted;
 use turnpike_model::transparent::{TRANSPARENT_TAG, stage_label};
@@ -39,7 +39,7 @@ struct Summary<'a> {
     viewer: Viewer<'a>,
     id: ApiId,
     api: SummarizedApi,
-    /// Empty if the caller may not list the domain names.
+    /// The mappings that the caller may read.
     mappings: Vec<BasePathMapping>,
     /// `None` if the caller may not list the plans.
     plans: Option<Vec<UsagePlan>>,
@@ -47,32 +47,36 @@ struct Summary<'a> {
 
 /// Summarizes an API for a caller who may read all of it.
 pub(super) async fn show(context: &Context) -> Result<Answer, Error> {
-    let (Context { shared, caller, .. }, id) = (context, ApiId::new(context.name("api")));
+    let Context { shared, caller, .. } = context;
     let (control, catalog) = (&shared.control, &shared.control.catalog);
-    readers::authorize(control, caller, &id)?;
-    let may_list = |collection| problems::listing(control, collection).check(caller).is_ok();
+    let (viewer, id) = (Viewer::new(control, caller)?, find(context)?);
+    let reads_plans = problems::listing(control, "usageplans").check(caller).is_ok();
     let summary = Summary {
         context,
-        viewer: Viewer::new(control, caller)?,
+        viewer,
         api: read(catalog, &id)?,
-        mappings: if may_list("domainnames") { mappings(catalog, &id)? } else { Vec::new() },
-        plans: may_list("usageplans").then(|| catalog.values(&keys::usage_plans())).transpose()?,
+        mappings: mappings(context, &id)?,
+        plans: reads_plans.then(|| catalog.values(&keys::usage_plans())).transpose()?,
         id,
     };
-    let list = shared.problems.list().await?;
+    let names = &summary.api.stages[..summary.api.stages.len().min(MAX_ITEMS)];
+    let (list, serving) =
+        tokio::join!(shared.problems.list(), shared.problems.serving(&summary.id, names));
+    let list = list?;
     let (mut stages, mut backends) = (Vec::new(), Vec::new());
-    for name in summary.api.stages.iter().take(MAX_ITEMS) {
+    for name in names {
         let served = shared.directory.find(summary.id.as_str(), name.as_str());
         let outline = served.as_ref().map(|it| it.outline(&shared.reach.balancers));
         let own =
             outline.as_ref().map(|it| Vec::from_iter(it.backends.clone())).unwrap_or_default();
         let problems = list.visible(&summary.viewer, |it| summary.affects(it, Some(name), &own));
-        let health = match problems.first().map(|worst| worst.severity) {
+        let health = match problems.as_slice() {
             _ if served.is_none() => "undeployed",
-            Some(Severity::Critical) => "failing",
-            Some(Severity::Warning) => "degraded",
-            None if list.is_truncated => "unknown",
-            None => "healthy",
+            all if all.iter().any(is_outage) => "failing",
+            [_, ..] => "degraded",
+            [] if list.is_truncated => "unknown",
+            [] if serving.contains(name.as_str()) => "healthy",
+            [] => "idle",
         };
         let canary = served.as_ref().and_then(|it| it.canary.as_ref());
         let deployed = served.as_deref().and_then(problems::deployment);
@@ -99,6 +103,35 @@ pub(super) async fn show(context: &Context) -> Result<Answer, Error> {
     Ok(Answer::json(200, response))
 }
 
+/// Whether a problem shows that callers of a stage get errors. A pool's rules may spare them.
+fn is_outage(problem: &Problem) -> bool {
+    problem.kind == ProblemKind::FailingStage && problem.severity == Severity::Critical
+}
+
+/// The API whose ID or name is in the path, if the caller may read all of it. Names are resolved
+/// here, because listing APIs needs a majority.
+fn find(context: &Context) -> Result<ApiId, Error> {
+    let (control, wanted) = (&context.shared.control, context.name("api"));
+    let authorize = |id: &ApiId| readers::authorize(control, &context.caller, id);
+    match authorize(&ApiId::new(wanted)) {
+        Err(error) if error.parts().0 == 404 => {}
+        result => return result.map(|_| ApiId::new(wanted)),
+    }
+    let rest = control.catalog.values(&keys::rest_apis())?.into_iter().map(|it| (it.id, it.name));
+    let others = control.catalog.values(&keys::apis())?.into_iter().map(|it| (it.id, it.name));
+    let named = rest.chain(others).filter(|(id, name)| name == wanted && authorize(id).is_ok());
+    let mut ids: Vec<_> = named.map(|(id, _)| id).take(MAX_ITEMS).collect();
+    if ids.len() > 1 {
+        let ids = ids.iter().map(ApiId::as_str).collect::<Vec<_>>().join(", ");
+        return Err(Error::bad_request(format!(
+            "several APIs have this name; use one of the IDs {ids}"
+        )));
+    }
+    ids.pop().ok_or_else(|| {
+        Error::not_found(format!("no API that you may read has the ID or name {wanted}"))
+    })
+}
+
 fn read(catalog: &Catalog, id: &ApiId) -> Result<SummarizedApi, Error> {
     if let Some(found) = catalog.get(&keys::rest_api(id))? {
         return Ok(SummarizedApi {
@@ -119,13 +152,27 @@ fn read(catalog: &Catalog, id: &ApiId) -> Result<SummarizedApi, Error> {
     })
 }
 
-/// The mappings that lead callers to an API.
-fn mappings(catalog: &Catalog, id: &ApiId) -> Result<Vec<BasePathMapping>, Error> {
+/// The mappings that lead callers to an API, as far as the caller may read them.
+fn mappings(
+    Context { shared, caller, .. }: &Context,
+    id: &ApiId,
+) -> Result<Vec<BasePathMapping>, Error> {
+    let catalog = &shared.control.catalog;
     let mut all = catalog.values(&keys::mappings_of(id))?;
     all.extend(catalog.values(&keys::mappings_of_api(id))?);
     all.retain(|mapping| {
-        let domain = catalog.get(&keys::domain_name(&mapping.domain)).ok().flatten();
-        domain.is_some_and(|it| it.value.routing_mode != RoutingMode::RoutingRuleOnly)
+        let Ok(Some(domain)) = catalog.get(&keys::domain_name(&mapping.domain)) else {
+            return false;
+        };
+        let may_list = |list: &str| {
+            let need = problems::listing(
+                &shared.control,
+                &format!("domainnames/{}/{list}", mapping.domain),
+            );
+            need.with_tags(&domain.value.tags, &Strings::new(), &[]).check(caller).is_ok()
+        };
+        domain.value.routing_mode != RoutingMode::RoutingRuleOnly
+            && ["apimappings", "basepathmappings"].into_iter().any(may_list)
     });
     Ok(all)
 }

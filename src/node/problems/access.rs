@@ -89,7 +89,7 @@ impl Topic {
     }
 }
 
-/// The permission to list one of API Gateway's collections.
+/// The permission to list one of API Gateway's collections, by its path without the first slash.
 pub(crate) fn listing(control: &Control, collection: &str) -> Need {
     let region = &control.settings.region;
     let arn = format!("arn:{}:apigateway:{region}::/{collection}", arn::partition(region));

@@ -2,7 +2,7 @@
 //! show.
 //!
 //! Each node samples itself (`watch`). The node that is asked gathers the others' reports, judges the
-//! stages by all of them (`traffic`), and adds what its own copy of the catalog shows. No step needs
+//! stages by all of them (`verdict`), and adds what its own copy of the catalog shows. No step needs
 //! a commit, so the list works without a majority.
 
 mod access;
@@ -13,6 +13,7 @@ mod of_settings;
 mod of_stages;
 mod problem;
 mod traffic;
+mod verdict;
 mod watch;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -32,13 +33,15 @@ use turnpike_audit::Audit;
 use turnpike_control::Control;
 use turnpike_control::wire::{Answer, Error};
 use turnpike_iam::Caller;
+use turnpike_model::id::{ApiId, StageName};
 use turnpike_observe::tasks;
+use turnpike_traffic::stage::Side;
 use watch::{AskProblems, MAX_REPORTED, NodeReport, Watch};
 
 pub(super) use access::{Viewer, listing};
 pub(super) use changes::{described, later};
 pub(super) use of_stages::deployment;
-pub(super) use problem::{Problem, RecentChange, Severity};
+pub(super) use problem::{Problem, ProblemKind, RecentChange, Severity};
 pub(super) use watch::ProblemSources;
 
 /// Timeout for another node's report.
@@ -167,6 +170,19 @@ impl Problems {
             Arc::new(ProblemList { computed: Instant::now(), problems, silent, is_truncated });
         *latest = Some(Arc::clone(&list));
         Ok(list)
+    }
+
+    /// Those of an API's stages whose latest requests on some node have included a success.
+    pub(super) async fn serving(&self, api: &ApiId, stages: &[StageName]) -> BTreeSet<String> {
+        let labels = stages.iter().flat_map(|stage| {
+            [Side::Base, Side::Canary]
+                .map(|side| [api.to_string(), side.counted(stage).into_owned()])
+        });
+        let replies = self.ask(AskProblems::Stages(labels.collect())).await;
+        let reports = replies.into_values().flat_map(|report| report.stages);
+        let reports =
+            reports.filter(|it| it.history.samples.back().is_some_and(|it| it.successes > 0));
+        reports.map(|it| Side::of_counted(&it.labels[1]).0.to_owned()).collect()
     }
 
     async fn ask(&self, question: AskProblems) -> Replies<NodeReport> {

@@ -28,8 +28,8 @@ pub(super) fn targets(figures: &Figures) -> Vec<Problem> {
         for target in targets.iter().filter(|target| is_down(target)) {
             let declared = declared.get_or_insert_with(|| descriptions(figures));
             let description = declared.get(&(pool.name.clone(), target.endpoint.clone()));
-            // The stage's problem reports a backend with one address.
-            if description.is_none() && targets.len() == 1 {
+            // The stage's problem reports a plain backend that fails at all its addresses.
+            if description.is_none() && up == 0 {
                 continue;
             }
             let fault = match target.health() {

@@ -5,16 +5,14 @@ use std::collections::BTreeMap;
 use turnpike_cluster::NodeId;
 
 use super::problem::{Problem, ProblemKind, RecentChange, Severity, command};
-use super::traffic::{self, Failing, StageLabels, StageReport, WINDOW};
+use super::traffic::{StageLabels, StageReport};
+use super::verdict::{self, Failing};
 use crate::figures::Figures;
 use turnpike_catalog::keys;
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::text::counted;
 use turnpike_rollouts::{OpenRollout, RolloutProgress};
 use turnpike_traffic::stage::{CompiledStage, Side, StageBackend};
-
-/// A stage is critical if at least this share of its requests fail, in percent.
-const CRITICAL_PERCENT: u64 = 5;
 
 /// A cause or a response type, in words.
 struct Explanation {
@@ -38,9 +36,10 @@ const EXPLANATIONS: &[Explanation] = &[
     row("response_too_large", "its backend's responses are too large", "Stream the responses, or make them smaller."),
     row("no_target", "its pool has no target", "Add a target to the pool."),
     row("overloaded", "its backend has too many requests in flight", "Add capacity, or raise the concurrency limit."),
-    row("denied", "the gateway may not call its backend", "Grant the permission, or allow the destination."),
+    row("denied", "the gateway may not call its backend", "Check that the function exists, its permissions, and the allowed destinations."),
     row("function_error", "its function fails", "Read the function's log."),
     row("backend_5xx", "its backend responds with 5xx", "Read the backend's log."),
+    row("CLIENT_CLOSED_REQUEST", "its callers give up before its backend responds", "Check whether the backend hangs or is overloaded."),
     row("AUTHORIZER_CONFIGURATION_ERROR", "its authorizer fails", "Check the authorizer's function or issuer."),
     row("AUTHORIZER_FAILURE", "its authorizer fails", "Check the authorizer's function or issuer."),
     row("API_CONFIGURATION_ERROR", "its configuration has an error", "Correct the API, or roll the stage back."),
@@ -61,35 +60,30 @@ pub(super) fn failing(figures: &Figures, reports: Vec<(NodeId, StageReport)>) ->
         if side == Side::Canary && stage.canary.is_none() {
             return None;
         }
-        let failing = traffic::judge(reports, stage.deployed(side).deployment.as_str())?;
+        let failing = verdict::judge(reports, stage.deployed(side).deployment.as_str())?;
         Some(describe(figures, &stage, side, failing))
     });
     problems.collect()
 }
 
 fn describe(figures: &Figures, stage: &CompiledStage, side: Side, failing: Failing) -> Problem {
-    let Failing { since, outages, successes, is_idle, main_cause, nodes } = failing;
-    let explanation = EXPLANATIONS.iter().find(|it| it.kind == main_cause.kind);
+    let Failing { since, period, outages, successes, is_critical, kind, reason, nodes } = failing;
+    let explanation = EXPLANATIONS.iter().find(|it| it.kind == kind);
     let Explanation { fault, next, .. } = explanation.unwrap_or(&UNEXPLAINED);
     let place = label(figures, &stage.api, &stage.name);
     let (subject, named) = match side {
         Side::Base => (place.clone(), format!("Stage {place}")),
         Side::Canary => (format!("canary of {place}"), format!("The canary of {place}")),
     };
-    let amount = match is_idle {
-        true => "its last requests failed, and none has arrived since".to_owned(),
-        false => format!(
-            "{} failed and {successes} succeeded in the last {WINDOW} seconds",
-            counted(usize::try_from(outages).unwrap_or(usize::MAX), "request")
-        ),
-    };
-    let summary = format!("{named} is failing because {fault}: {amount}.");
+    let summary = format!(
+        "{named} is failing because {fault}: {} failed and {successes} succeeded in the last {period} seconds.",
+        counted(usize::try_from(outages).unwrap_or(usize::MAX), "request")
+    );
     let mut problem = Problem::new(ProblemKind::FailingStage, subject, summary, next);
     let rollout = OpenRollout::of(&figures.catalog, &stage.api, &stage.name);
     let rollout = rollout.filter(|_| side == Side::Canary);
-    let is_large = outages * 100 >= (outages + successes) * CRITICAL_PERCENT;
     let is_supervised = rollout.as_ref().is_some_and(|it| it.progress != RolloutProgress::Paused);
-    problem.severity = Severity::critical_if(is_large && !is_supervised);
+    problem.severity = Severity::critical_if(is_critical && !is_supervised);
     problem.change = rollout.as_ref().map_or_else(|| deployment(stage), start);
     problem.command = command(&["failures", stage.api.as_str(), stage.name.as_str()]);
     problem.origin.resources = vec![vec![stage.api.to_string(), stage.name.to_string()]];
@@ -101,8 +95,8 @@ fn describe(figures: &Figures, stage: &CompiledStage, side: Side, failing: Faili
     }
     Problem {
         since: Some(since),
-        detail: Some(main_cause.reason),
-        cause: Some(main_cause.kind),
+        detail: reason,
+        cause: Some(kind),
         api: Some(stage.api.to_string()),
         stage: Some(stage.name.to_string()),
         nodes,

@@ -9,7 +9,8 @@ use tokio::time::Instant;
 use turnpike_cluster::Message;
 
 use super::problem::{FirstSeen, Problem, ProblemKind};
-use super::traffic::{StageLabels, StageReport, Traffic, WINDOW};
+use super::traffic::{StageLabels, StageReport, Traffic};
+use super::verdict::WINDOW;
 use super::{of_members, of_node, of_settings};
 use crate::figures::Figures;
 use crate::tls;

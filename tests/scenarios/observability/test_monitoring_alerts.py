@@ -207,6 +207,21 @@ CASES = [
         True,
         {ROLLED_BACK: "1x450 2+0"},
     ),
+    # Callers give up since ten minutes, with and without successes, and on a stage that nobody uses.
+    *[
+        (
+            "TurnpikeBackendHangs critical",
+            (before, now) == (100, 0),
+            {
+                stage("requests", status="2xx"): steps((before, 470), (now, 10)),
+                stage("requests", status="4xx"): steps((0, 470), (500, 10)),
+                stage("gateway_responses", type="CLIENT_CLOSED_REQUEST"): steps(
+                    (0, 470), (500, 10)
+                ),
+            },
+        )
+        for before, now in [(100, 0), (100, 100), (0, 0)]
+    ],
     ("TurnpikeRolloutWaits warning", False, decisions(started=200)),
     ("TurnpikeRolloutWaits warning", False, {'turnpike_rollout_info{api="a",state="running"}': 1}),
     ("TurnpikeRolloutWaits warning", True, {'turnpike_rollout_info{api="a",state="held"}': 1}),

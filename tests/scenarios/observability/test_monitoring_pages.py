@@ -170,6 +170,14 @@ STORIES = {
         REJECTS,
         ["TurnpikeNodeRestarts"],
     ),
+    "rejections while a node keeps stopping cleanly": (
+        Cluster(
+            BUSY | rejections((5, MINUTES, 1500)),
+            {4: [(minute, minute + 0.5) for minute in range(5, MINUTES, 4)]},
+        ),
+        REJECTS,
+        ["TurnpikeNodeRestarts"],
+    ),
     "rollback on a busy stage": (
         BUSY | rollout(10, 11) | failing_canary(10, 11, 3000) | rollback(11),
         [],

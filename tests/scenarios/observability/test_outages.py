@@ -21,6 +21,7 @@ WAVES = {
         outages.dead_backend,
         outages.backend_with_errors,
         outages.hanging_backend,
+        outages.callers_who_give_up,
         outages.bad_deployment,
         outages.dead_websocket_backend,
         outages.dead_target,
@@ -115,6 +116,9 @@ def test_faults_are_named_until_they_are_repaired(cluster, wave, tmp_path):
         assert "No current problems" in overview()
         prometheus = cleanup.enter_context(Prometheus(tmp_path, started).running())
 
+        # Some alerts compare the traffic with its past.
+        eventually(lambda: len(prometheus.ask("count_over_time(up[1m]) >= 3")) == len(started))
+
         before, began = time.time(), {}
         for name, fault in faults.items():
             start = time.monotonic()
@@ -131,7 +135,7 @@ def test_faults_are_named_until_they_are_repaired(cluster, wave, tmp_path):
                 assert word in page and word in printed, (name, word)
             eventually(lambda it=expected: is_shown(prometheus, it), what=f"the panel of {name}")
             alert = f'ALERTS{{alertname="{expected.alert}"}}'
-            eventually(lambda it=alert: prometheus.ask(it), within=60, what=f"the alert of {name}")
+            eventually(lambda it=alert: prometheus.ask(it), within=180, what=f"the alert of {name}")
 
         for name, fault in faults.items():
             began[name] = began[name][0], time.monotonic()

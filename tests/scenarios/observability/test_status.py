@@ -10,11 +10,13 @@ import browser as browsers
 from api_files import QUICK, ApiFile, as_user
 from conftest import KEY, SECRET, Node, build, eventually, fetch, free_port, nodes, replace
 from consoles import FLAGS, Tab, Visitor, faults, words
+from declared_pools import Balancer, Group
 from identities import statement, user
 from manual import block, run
 from outages import Callers, World, certificate
+from pools import proxy, started_targets
 from releases import PREVIOUS, needs_previous
-from targets import failing
+from targets import failing, ok
 
 HOSTILE = "<img src=x>\x1b[2J\nCRITICAL  forged"
 
@@ -125,7 +127,8 @@ def test_users_see_only_what_they_may_read(outage):
             ]
             assert (found, shown["count"]) == (expected, len(expected)), statements
             assert "your permissions may hide" in shown["gaps"][0]
-    with user(node.client("iam"), "viewer", statement("apigateway:GET", own)) as key:
+    domains = "arn:aws:apigateway:*::/domainnames"
+    with user(node.client("iam"), "viewer", statement("apigateway:GET", [own, domains])) as key:
         done = node.command("apis", shop, "--output", "json", **as_user(key))
         (stage,) = json.loads(done.stdout)["stages"]
         assert (stage["plans"], stage["lastChange"], stage["health"]) == (None, None, "failing")
@@ -170,7 +173,7 @@ def test_a_node_without_a_majority_serves_users_too(tmp_path):
             other.process.send_signal(signal.SIGSTOP)
         target.behaviour = failing
         eventually(lambda: kinds(node, **reader) >= {"no-majority", "member-down", "failing-stage"})
-        assert "responds with 5xx" in node.command("apis", file.api, **reader).stdout
+        assert "responds with 5xx" in node.command("apis", file.name, **reader).stdout
         for path in ("/", f"/apis/{file.api}"):
             assert "responds with 5xx" in words(console.page(path))
 
@@ -206,6 +209,7 @@ def test_a_stage_with_three_callers_shows_its_last_change(one):
     assert "has no stage" in one.command("apis", api).stdout
     client.create_deployment(restApiId=api, stageName="live")
     shown = lambda: json.loads(one.command("apis", api, "--output", "json").stdout)
+    assert shown()["stages"][0]["health"] == "idle"
     deployed = shown()["stages"][0]["lastChange"]["at"]
 
     def update():
@@ -219,6 +223,20 @@ def test_a_stage_with_three_callers_shows_its_last_change(one):
     (problem,) = eventually(lambda: shown()["problems"])
     assert (problem["cause"], problem["change"]["what"].split()[0]) == ("connect", "UpdateStage")
     client.delete_rest_api(restApiId=api)
+
+
+def test_an_api_has_only_the_pool_of_its_listener(one):
+    with started_targets() as start:
+        elb = one.client("elbv2")
+        own, other = (Group(elb, start(ok)) for _ in range(2))
+        balancer = Balancer(elb, own.forward)
+        balancer.listen(81, other.forward)
+        url = proxy(one, balancer.host)
+        assert fetch(url("/pets")).status == 200
+        api = url("").split("/")[-2]
+        show = lambda: json.loads(one.command("apis", api, "--output", "json").stdout)["stages"][0]
+        eventually(lambda: show()["health"] == "healthy")
+        assert [it["name"] for it in show()["backends"]] == [own.name]
 
 
 @needs_previous

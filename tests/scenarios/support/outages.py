@@ -130,6 +130,21 @@ def hanging_backend(world):
     target.behaviour = ok
 
 
+def callers_who_give_up(world):
+    """The default timeout is far longer than these callers wait."""
+    target = world.target()
+    file = ApiFile(world.node, world.directory, backend=f"http://{target.address}").apply()
+    for _ in range(3):
+        world.callers.add(lambda: file.call(timeout=3))
+    eventually(lambda: len(target.requests) > 5, what="the first successes")
+    yield
+    target.behaviour = hanging
+    expected = stage(file.api, "callers give up", "TurnpikeBackendHangs")
+    panel = ("traffic", "Gateway responses by type", "CLIENT_CLOSED_REQUEST")
+    yield dataclasses.replace(expected, panel=panel)
+    target.behaviour = ok
+
+
 def bad_deployment(world):
     client = world.node.client()
     api, pets = build(client, world.target().address)

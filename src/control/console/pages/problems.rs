@@ -13,7 +13,11 @@ pub(super) fn list(visit: &Visit, response: &Value) -> Markup {
     let limit = if visit.query("problems") == "all" { all.len() } else { MAX_SHOWN };
     html! {
         section.problems aria-label="Current problems" {
-            @if all.is_empty() { p.note.good { strong { "No current problems." } } }
+            @if all.is_empty() && response.list("gaps").is_empty() {
+                p.note.good { strong { "No current problems." } }
+            } @else if all.is_empty() {
+                p.note.plain { "No problems were found, but the list may be incomplete." }
+            }
             @for problem in all.iter().take(limit) { (entry(visit, problem)) }
             @if all.len() > limit {
                 p { a href=(visit.with(&[("problems", "all")])) { "Show all " (all.len()) " problems" } }

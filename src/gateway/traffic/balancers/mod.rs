@@ -91,13 +91,17 @@ impl Balancers {
     }
 
     /// The names of the target groups behind a load balancer's host name, ARN, listener or VPC link.
-    pub(crate) fn groups_behind(&self, name: &str) -> Vec<String> {
+    /// `port` selects a listener, unless the name does.
+    pub(crate) fn groups_behind(&self, name: &str, port: Option<u16>) -> Vec<String> {
         let table = self.0.table.load();
-        let name = table.listeners.get(name).map_or(name, |origin| &origin.host);
+        let listener = table.listeners.get(name);
+        let (name, port) = listener.map_or((name, port), |it| (&it.host, Some(it.port)));
         let host = name.trim_end_matches('.').to_ascii_lowercase();
         let balancer = table.balancers.get(name).or_else(|| table.balancers.get(&host));
-        let arns = balancer.into_iter().flat_map(|it| it.document.group_arns());
-        arns.filter_map(ResourceName::parse).map(|it| it.name.to_owned()).collect()
+        let listeners = balancer.into_iter().flat_map(|it| &it.document.listeners);
+        let listeners = listeners.filter(|it| port.is_none_or(|port| it.port == port));
+        let groups = listeners.flat_map(|it| it.actions()).flat_map(|it| it.groups());
+        groups.filter_map(|it| ResourceName::parse(&it.arn)).map(|it| it.name.to_owned()).collect()
     }
 
     /// Whether an API file has declared the target group with this name.

@@ -80,7 +80,13 @@ impl CompiledStage {
 }
 
 fn backends_of(method: &CompiledMethod, balancers: &Balancers) -> Vec<StageBackend> {
-    let mut groups = names_in(method).into_iter().map(|name| balancers.groups_behind(name));
+    let port = match &method.integration {
+        CompiledIntegration::Http(http) if let Host::Constant { origin, .. } = &http.host => {
+            Some(origin.port)
+        }
+        _ => None,
+    };
+    let mut groups = names_in(method).into_iter().map(|name| balancers.groups_behind(name, port));
     if let Some(groups) = groups.find(|groups| !groups.is_empty()) {
         return groups.into_iter().map(StageBackend::Pool).collect();
     }

@@ -6,6 +6,9 @@ use serde::{Deserialize, Serialize};
 
 use turnpike_model::rest::GatewayResponseType;
 
+/// A caller who leaves after waiting this long has given up on the backend.
+const MIN_WAIT_MICROS: u64 = 1_000_000;
+
 /// A failed request. The record contains no secrets, and the length of each string is limited.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -48,13 +51,20 @@ impl Failure {
         self.cause.as_deref().or(self.response_type.as_deref()).unwrap_or_default()
     }
 
-    /// Whether the service failed its caller. An API may map a backend's 5xx status to another
-    /// status on purpose, but a WebSocket message has no status of its own.
+    /// Whether the service failed its caller.
     pub fn is_outage(&self) -> bool {
-        let is_mapped = self.kind() == Cause::Backend5xx.as_str() && self.verb != "MESSAGE";
-        self.status >= 500
-            || self.cause.is_some() && !is_mapped
-            || self.kind() == ResponseType::ClusterUnavailable.as_str()
+        match self.kind() {
+            // An API may map a backend's 5xx status to another one on purpose, but a WebSocket message
+            // has no status of its own. Backends respond to unknown methods with 501.
+            kind if kind == Cause::Backend5xx.as_str() => {
+                self.status >= 500 && self.status != 501 || self.verb == "MESSAGE"
+            }
+            kind if kind == ResponseType::ClientClosed.as_str() => {
+                self.took_micros >= MIN_WAIT_MICROS
+            }
+            kind if kind == ResponseType::ClusterUnavailable.as_str() => true,
+            _ => self.status >= 500 || self.cause.is_some(),
+        }
     }
 }
 
