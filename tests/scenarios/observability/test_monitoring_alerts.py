@@ -207,7 +207,7 @@ CASES = [
         True,
         {ROLLED_BACK: "1x450 2+0"},
     ),
-    # Callers give up since ten minutes, with and without successes, and on a stage that nobody uses.
+    # Callers have given up for ten minutes: without successes, with them, and on an unused stage.
     *[
         (
             "TurnpikeBackendHangs critical",
