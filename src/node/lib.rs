@@ -410,7 +410,8 @@ fn open(
 ) -> Result<(listeners::Servers, Addresses, events::Events), Error> {
     start_tasks(shared, config, orphans);
     let (servers, addresses) = listeners::serve(sockets, shared.clone(), config, options)?;
-    shared.problems.refresh_metrics();
+    // After the listeners, which provide the certificates of domain names.
+    tasks::spawn_local(shared.problems.clone().upkeep());
     shared.service.begin();
     let events = events::Events::start(shared);
     shared.cluster.handlers_registered();

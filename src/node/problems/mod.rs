@@ -50,6 +50,8 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 const LIST_LIFETIME: Duration = Duration::from_millis(500);
 /// Minimum interval between the searches of the catalog that scrapes cause.
 const SCRAPE_INTERVAL: Duration = Duration::from_secs(5);
+/// Interval between such searches without scrapes.
+const UPKEEP_INTERVAL: Duration = Duration::from_secs(300);
 /// A search of the catalog is reused for these multiples of its duration, by lists and by scrapes.
 const REUSE_FOR_LISTS: u32 = 20;
 const REUSE_FOR_SCRAPES: u32 = 200;
@@ -116,6 +118,14 @@ impl Problems {
     /// The finder of settings without effect.
     pub(super) fn mistakes(&self) -> &MistakeFinder {
         &self.watch.sources.mistakes
+    }
+
+    /// Keeps the metrics of certificates and settings recent on a node that is rarely scraped.
+    pub(super) async fn upkeep(self) {
+        loop {
+            self.refresh_metrics();
+            tokio::time::sleep(UPKEEP_INTERVAL).await;
+        }
     }
 
     /// Refreshes the metrics of certificates and settings for the next scrape.
