@@ -21,7 +21,7 @@ from acl_rules import (
     samples,
     update,
 )
-from conftest import AS_AT_AWS, BINARY, fetch, nodes, refused, serve
+from conftest import AS_AT_AWS, BINARY, eventually, fetch, nodes, refused, serve
 from http_apis import url
 from identities import statement, user
 from migrations import migrate
@@ -166,7 +166,8 @@ def test_an_upgrade_changes_nothing_until_the_web_acl_is_updated(tmp_path, backe
         update(both[1], acl, rules)
         assert statuses() == {403} and "ok web ACLs: all rules are enforced" in doctor(both[0])
         restart(both[1], THIRD)
-        assert "node 2 runs a release before 0.4.0" in str(doctor(both[0]))
+        # This release records no start, so the other node learns it from its next probe.
+        eventually(lambda: "node 2 runs a release before 0.4.0" in str(doctor(both[0])))
         both[1].client("wafv2").tag_resource(
             ResourceARN=acl["ARN"], Tags=[{"Key": "a", "Value": ""}]
         )
