@@ -11,6 +11,7 @@ use turnpike_catalog::{Catalog, keys};
 use turnpike_control::stage_path;
 use turnpike_control::wire::{Answer, Error};
 use turnpike_http::client::Origin;
+use turnpike_model::http::DEFAULT;
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::local_hosts;
 use turnpike_model::rest::{BasePathMapping, RoutingMode, Strings, UsagePlan, name_in_label};
@@ -87,7 +88,7 @@ pub(super) async fn show(context: &Context) -> Result<Answer, Error> {
             "deploymentId": served.as_ref().map(|it| &it.base.deployment),
             "canaryDeploymentId": canary.map(|it| &it.deployed.deployment),
             "backends": own.iter().take(MAX_ITEMS).map(backend).collect::<Value>(),
-            "protection": outline.as_ref().map(protection),
+            "protection": outline.as_ref().map(|it| protection(it, &summary.viewer)),
             "plans": summary.plans(name),
             "lastChange": summary.last_change(name, deployed).await,
         }));
@@ -218,7 +219,10 @@ impl Summary<'_> {
     fn urls(&self, stage: &str) -> Vec<String> {
         let public = self.context.shared.control.settings.public_url.as_ref();
         let mut urls = Vec::new();
-        let label = stage_label(self.id.as_str(), stage);
+        let label = match stage {
+            DEFAULT => Some(self.id.to_string()),
+            _ => stage_label(self.id.as_str(), stage),
+        };
         if let Some(label) =
             label.filter(|_| self.api.is_transparent && self.api.has_default_endpoint)
         {
@@ -239,8 +243,9 @@ impl Summary<'_> {
                 Some(_) => {}
             }
         }
-        if self.api.has_default_endpoint {
-            urls.push(self.endpoint(self.id.as_str()) + &stage_path(stage));
+        let default = self.endpoint(self.id.as_str()) + &stage_path(stage);
+        if self.api.has_default_endpoint && !urls.contains(&default) {
+            urls.push(default);
         }
         let is_socket = self.api.protocol == "WEBSOCKET";
         urls.into_iter()
@@ -289,7 +294,7 @@ fn backend(backend: &StageBackend) -> Value {
     shown
 }
 
-fn protection(outline: &StageOutline) -> Vec<Value> {
+fn protection(outline: &StageOutline, viewer: &Viewer<'_>) -> Vec<Value> {
     let on = |count: usize| match count == outline.routes {
         true => "every route".to_owned(),
         false => format!("{count} of {}", counted(outline.routes, "route")),
@@ -308,7 +313,9 @@ fn protection(outline: &StageOutline) -> Vec<Value> {
         );
     }
     if let Some(name) = &outline.web_acl {
-        all.push(json!({"type": "web-acl", "name": name, "text": format!("web ACL {name}")}));
+        let name = viewer.reads_web_acls().then_some(name);
+        let text = name.map_or("a web ACL".to_owned(), |name| format!("web ACL {name}"));
+        all.push(json!({"type": "web-acl", "name": name, "text": text}));
     }
     if outline.has_resource_policy {
         all.push(json!({"type": "resource-policy", "text": "resource policy"}));

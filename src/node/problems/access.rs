@@ -123,6 +123,11 @@ impl<'a> Viewer<'a> {
         self.control.authorize_own(self.caller, action, &format!("{route}/{api}/{stage}")).is_ok()
     }
 
+    /// Whether the caller may see the names of web ACLs.
+    pub(crate) fn reads_web_acls(&self) -> bool {
+        !self.restricted.contains(&Topic::WebAcls)
+    }
+
     /// The part of a problem that the caller may see.
     pub(crate) fn view(&self, problem: &Problem) -> Option<Problem> {
         let place = [&problem.api, &problem.stage].map(|it| it.as_deref().unwrap_or_default());

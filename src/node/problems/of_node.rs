@@ -11,9 +11,12 @@ use turnpike_http::client::pool::{Endpoint, Health, Target};
 use turnpike_model::balancer::ResourceName;
 use turnpike_observe::process;
 
-/// The thresholds are those of the alerts. The first two are in percent of the limit.
+// These thresholds match those in `helm/alerts.yaml`.
+/// Usage above which the file limit or the catalog's budget is a problem, in percent.
 const NEARLY_FULL: u64 = 70;
+/// Usage above which a memory budget is a problem, in percent.
 const MEMORY_NEARLY_FULL: u64 = 80;
+/// Free disk space below which a disk is critical, whatever its reserve.
 const MIN_FREE_BYTES: u64 = 128 << 20;
 
 /// The targets that this node does not consider up, as `turnpike_backend_up` reports them.

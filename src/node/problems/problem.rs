@@ -8,7 +8,7 @@ use turnpike_cluster::NodeId;
 /// A problem that is gone for no longer than this keeps its start, in seconds.
 const MAX_GAP: i64 = 10;
 
-/// What is wrong. The list has the kinds in this order, which puts causes that explain others first.
+/// The kind of a problem. Problems of equal severity are listed in this order, likely causes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum ProblemKind {
@@ -45,7 +45,7 @@ impl ProblemKind {
 pub(crate) enum Severity {
     /// Callers or operators are affected now.
     Critical,
-    /// They will be affected unless somebody acts.
+    /// Callers or operators will be affected unless an operator acts.
     Warning,
 }
 
@@ -69,7 +69,7 @@ pub(crate) struct RecentChange {
 pub(crate) struct Problem {
     pub(crate) kind: ProblemKind,
     pub(crate) severity: Severity,
-    /// What has the problem. Together with the kind, it identifies the problem.
+    /// The affected resource. The kind and the subject together identify a problem.
     pub(crate) subject: String,
     /// One sentence that names the subject and the fault.
     pub(crate) summary: String,

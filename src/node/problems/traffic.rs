@@ -32,7 +32,7 @@ pub(super) struct OutageCount {
     pub(super) since: i64,
 }
 
-/// What a stage has served since the previous sample. 4xx responses count as neither.
+/// A stage's successes and outages since the previous sample. Other 4xx responses are not counted.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Sample {
     /// The time, in seconds since the node's start.

@@ -72,8 +72,8 @@ impl Timeline<'_> {
         outages >= MIN_OUTAGES && has_share(outages, self.successes(WINDOW), percent)
     }
 
-    /// The period of the latest outages, if they are rare but still go on. They have ended when
-    /// clearly more requests have succeeded since the last one than did between them.
+    /// The period of the latest outages, if rare outages continue. The outages count as ended when
+    /// more requests have succeeded after the last outage than between the outages.
     fn rare_period(&self, percent: u64) -> Option<u64> {
         let complete = self.samples.iter().take_while(|it| !it.is_cut_off);
         let mut ages = complete.filter(|it| self.outages_in(it.sample) > 0).map(|it| it.age);

@@ -59,7 +59,7 @@ pub(crate) struct Completed {
     pub(crate) added: Notify,
 }
 
-/// What the names of the events before a second come behind.
+/// A lower bound for the names of all events before a second. Names sort newest first.
 fn names_before(second: i64) -> String {
     Event::names_until((second.max(0) as u64).saturating_mul(1_000_000).saturating_sub(1))
 }

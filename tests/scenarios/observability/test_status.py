@@ -133,6 +133,7 @@ def test_users_see_only_what_they_may_read(outage):
         (stage,) = json.loads(done.stdout)["stages"]
         assert (stage["plans"], stage["lastChange"], stage["health"]) == (None, None, "failing")
         assert stage["urls"] == [node.url(shop, "live")]
+        assert stage["protection"][-1] == {"type": "web-acl", "name": None, "text": "a web ACL"}
         assert "not authorized" in node.command("apis", outage.other, **as_user(key)).stderr
     with user(node.client("iam"), "viewer") as key:
         done = node.command("status", **as_user(key))

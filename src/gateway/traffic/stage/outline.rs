@@ -1,4 +1,4 @@
-//! What a stage calls and how it is protected, as it is served.
+//! Summarizes the backends and the protection of a compiled stage.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -3,8 +3,8 @@
 use super::values::{Series, Value};
 use crate::metrics::{ALL, REQUESTS, WEBSOCKET_EVENTS};
 
-/// What a series adds to the successes of its stage. WebSocket APIs count all events and, once
-/// more, the failed ones, so those are subtracted.
+/// The contribution of a series to its stage's successes. The event counters of WebSocket APIs include
+/// failed events, so the error counters are subtracted.
 pub(super) fn counted_by(series: &Series) -> i64 {
     let (name, Value::Counter(count)) = (ALL[series.metric].name, &series.value) else { return 0 };
     // The class of a response, and the kind of an event, are the last label.
