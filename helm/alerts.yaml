@@ -270,6 +270,19 @@ groups:
           summary: "A setting has no effect: {{ $labels.resource }}"
           runbook: docs/alerts.md#turnpikesettingignored
           runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikesettingignored'
+      - alert: TurnpikeCostMissing
+        # The second part finds the first such response, before which the series does not exist.
+        expr: |
+          group by (namespace, job, api, stage, route) (
+            increase(turnpike_costs_missing_total[10m]) > 0
+            or turnpike_costs_missing_total unless turnpike_costs_missing_total offset 10m
+          )
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Responses to {{ $labels.route }} in {{ $labels.api }}/{{ $labels.stage }} have no valid cost, so callers pay the route's reserve"
+          runbook: docs/alerts.md#turnpikecostmissing
+          runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikecostmissing'
       - alert: TurnpikeNodeOverloaded
         expr: |
           rate(turnpike_shed_requests_total[2m]) > 0

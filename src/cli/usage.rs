@@ -11,12 +11,13 @@ use super::endpoint::Admin;
 use super::output;
 use super::remote::encoded;
 use turnpike_import::all;
+use turnpike_model::cost::Measure;
 use turnpike_model::json::{items, text};
 use turnpike_observe::clock::Clock;
 
 const DATE: &[BorrowedFormatItem<'static>] = format_description!("[year]-[month]-[day]");
-/// The columns of a report.
-const COLUMNS: [&str; 10] = [
+/// The columns of a report. The last one appears only if a plan in the report counts units.
+const COLUMNS: [&str; 11] = [
     "plan",
     "plan name",
     "product code",
@@ -27,6 +28,7 @@ const COLUMNS: [&str; 10] = [
     "day",
     "used",
     "remaining",
+    "counts",
 ];
 
 /// Report API key usage.
@@ -38,7 +40,7 @@ pub(super) struct Arguments {
 
 #[derive(Subcommand)]
 enum Sub {
-    /// Print one row of usage for each plan, key and day that had requests.
+    /// Print one row of usage for each plan, key and day that had requests or units.
     Report(Report),
 }
 
@@ -120,7 +122,7 @@ pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
 }
 
 /// A key's rows: one for each day on which it used something.
-fn rows_of(plan: &Value, key: &Value, from: Date) -> Vec<[String; 10]> {
+fn rows_of(plan: &Value, key: &Value, from: Date) -> Vec<[String; 11]> {
     let text = |value: &Value| text(value).to_owned();
     let labels: Vec<String> = items(&key["labels"]).iter().map(text).collect();
     let dates = std::iter::successors(Some(from), |day| day.next_day());
@@ -139,6 +141,7 @@ fn rows_of(plan: &Value, key: &Value, from: Date) -> Vec<[String; 10]> {
             day.to_string(),
             pair[0].to_string(),
             remaining.map(|left| left.to_string()).unwrap_or_default(),
+            key["counts"].as_str().unwrap_or(Measure::Requests.as_str()).to_owned(),
         ]
     })
     .collect()
@@ -147,12 +150,14 @@ fn rows_of(plan: &Value, key: &Value, from: Date) -> Vec<[String; 10]> {
 /// The quota that is withheld in the current period, by plan and key.
 type Withheld = std::collections::BTreeMap<[String; 2], u64>;
 
-fn print(rows: &[[String; 10]], withheld: &Withheld, how: Output) -> anyhow::Result<()> {
-    let cells = || rows.iter().map(|row| row.to_vec()).collect::<Vec<_>>();
+fn print(rows: &[[String; 11]], withheld: &Withheld, how: Output) -> anyhow::Result<()> {
+    let is_in_units = |row: &[String; 11]| row[10] == Measure::Units.as_str();
+    let width = COLUMNS.len() - usize::from(!rows.iter().any(is_in_units));
+    let cells = || rows.iter().map(|row| row[..width].to_vec()).collect::<Vec<_>>();
     match how {
         Output::Table => {
             let titles = COLUMNS.map(str::to_uppercase);
-            output::say(output::table(&titles.each_ref().map(String::as_str), &cells()));
+            output::say(output::table(&titles.each_ref().map(String::as_str)[..width], &cells()));
             if !withheld.is_empty() {
                 let rows = withheld.iter().map(|(ids, it)| [&ids[..], &[it.to_string()]].concat());
                 let table = output::table(&["PLAN", "KEY", "WITHHELD"], &Vec::from_iter(rows));
@@ -161,10 +166,10 @@ fn print(rows: &[[String; 10]], withheld: &Withheld, how: Output) -> anyhow::Res
         }
         Output::Csv => {
             let titles = COLUMNS.map(|name| name.replace(' ', "_"));
-            output::csv(&titles.each_ref().map(String::as_str), &cells())?;
+            output::csv(&titles.each_ref().map(String::as_str)[..width], &cells())?;
         }
         Output::Json => {
-            for [
+            for row @ [
                 plan,
                 plan_name,
                 product_code,
@@ -175,6 +180,7 @@ fn print(rows: &[[String; 10]], withheld: &Withheld, how: Output) -> anyhow::Res
                 day,
                 used,
                 remaining,
+                counts,
             ] in rows
             {
                 let number = |text: &String| text.parse::<u64>().ok();
@@ -183,6 +189,9 @@ fn print(rows: &[[String; 10]], withheld: &Withheld, how: Output) -> anyhow::Res
                     "customerId": customer, "labels": labels, "day": day, "used": number(used),
                     "remaining": number(remaining),
                 });
+                if is_in_units(row) {
+                    line["counts"] = json!(counts);
+                }
                 if let Some(amount) = withheld.get(&[plan.clone(), key.clone()]) {
                     line["withheld"] = json!(amount);
                 }
@@ -206,7 +215,8 @@ mod tests {
         let rows = rows_of(&plan, &key, on!(2026 - 02 - 27));
         let expected =
             [["2026-02-28", "3", "7"], ["2026-03-01", "2", "5"]].map(|[day, used, remaining]| {
-                ["p", "Gold", "code", "k", "n", "c", "a b", day, used, remaining].map(str::to_owned)
+                ["p", "Gold", "code", "k", "n", "c", "a b", day, used, remaining, "requests"]
+                    .map(str::to_owned)
             });
         assert_eq!(rows, expected);
         // Without a quota nothing remains, and nothing runs out.

@@ -9,6 +9,7 @@ pub mod arn;
 pub mod balancer;
 pub mod certificate;
 pub mod connection;
+pub mod cost;
 pub mod duration;
 pub mod function;
 pub mod function_url;

@@ -5,10 +5,12 @@ use clap::Args;
 use serde_json::{Value, json};
 
 use super::api::Portal;
+use super::offers::COUNTS;
 use crate::durations;
 use crate::items::{api_key, choose, plan, table, time};
 use crate::output::{self, Outcome};
 use crate::remote::{Remote, encoded};
+use turnpike_console::selling::has_units;
 use turnpike_import::all;
 use turnpike_model::duration::DurationUnit::Days;
 use turnpike_model::json::{items, text, without_nulls};
@@ -225,10 +227,12 @@ fn described(customer: Value) -> (Value, String) {
     let withholds = items(&customer["subscriptions"])
         .iter()
         .any(|it| it["usage"]["withheld"].as_u64() > Some(0));
-    let subscriptions = &subscriptions[..if is_detailed { 6 + usize::from(withholds) } else { 3 }];
+    let shown = if is_detailed { 6 + usize::from(withholds) } else { 3 };
+    let mut subscriptions = subscriptions[..shown].to_vec();
+    subscriptions.extend(has_units(items(&customer["subscriptions"])).then_some(COUNTS));
     let mut tables = vec![
         table(&COLUMNS, items(&customer), ""),
-        table(subscriptions, items(&customer["subscriptions"]), "no subscriptions"),
+        table(&subscriptions, items(&customer["subscriptions"]), "no subscriptions"),
     ];
     tables.extend(is_detailed.then(|| table(&keys, items(&customer["keys"]), "no keys")));
     (customer, tables.join("\n\n"))

@@ -1,12 +1,13 @@
 //! The commands for the usage plans that a portal offers.
 
 use clap::Args;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::api::Portal;
 use crate::items::{plan, table};
 use crate::output::Outcome;
 use crate::remote::Remote;
+use turnpike_console::selling::has_units;
 use turnpike_model::json::{items, without_nulls};
 
 const COLUMNS: [(&str, &str); 7] = [
@@ -18,6 +19,14 @@ const COLUMNS: [(&str, &str); 7] = [
     ("PRICE", "/price"),
     ("CHECKOUT", "/checkoutUrl"),
 ];
+
+/// The column that a table gets if one of its plans counts units.
+pub(super) const COUNTS: (&str, &str) = ("COUNTS", "/counts");
+
+fn offers_table(offers: &[Value], advice: &str) -> String {
+    let counts = has_units(offers).then_some(COUNTS);
+    table(&Vec::from_iter(COLUMNS.into_iter().chain(counts)), offers, advice)
+}
 
 /// A usage plan in a portal.
 #[derive(Args)]
@@ -52,7 +61,7 @@ impl Offer {
             "checkoutUrl": terms.checkout_url,
         }));
         let offer = remote.call("PUT", &self.path(remote).await?, Some(body)).await?;
-        let text = table(&COLUMNS, items(&offer), "");
+        let text = offers_table(items(&offer), "");
         Ok((offer, text))
     }
 
@@ -74,6 +83,6 @@ impl Offer {
 pub(super) async fn list(remote: &Remote, portal: &Portal) -> Outcome {
     let found = remote.get(&format!("{}/offers", portal.path(remote).await?)).await?;
     let advice = "no offers; add one with `turnpike portal offer PORTAL PLAN`";
-    let text = table(&COLUMNS, items(&found["offers"]), advice);
+    let text = offers_table(items(&found["offers"]), advice);
     Ok((found, text))
 }

@@ -1,4 +1,4 @@
-//! `turnpike portal usage`: the requests of each customer and plan, for billing.
+//! `turnpike portal usage`: the requests or units of each customer and plan, for billing.
 
 use serde_json::json;
 
@@ -7,7 +7,7 @@ use crate::items::table;
 use crate::output::{Outcome, Progress};
 use crate::remote::Remote;
 use crate::usage::Days;
-use turnpike_console::selling::usage_csv;
+use turnpike_console::selling::{has_units, usage_csv};
 use turnpike_import::all;
 
 /// Reads all pages before it returns any row, so that a failure never leaves a partial export.
@@ -17,7 +17,7 @@ pub(super) async fn export(remote: &Remote, portal: &Portal, days: &Days, is_csv
     let progress = Progress::new();
     progress.show("reading the usage of all customers");
     let rows = all(remote, &target, "usage").await?;
-    let columns = [
+    let mut columns = vec![
         ("CUSTOMER", "/customerId"),
         ("EMAIL", "/email"),
         ("VERIFIED", "/emailVerified"),
@@ -27,6 +27,7 @@ pub(super) async fn export(remote: &Remote, portal: &Portal, days: &Days, is_csv
         ("START", "/start"),
         ("END", "/end"),
     ];
+    columns.extend(has_units(&rows).then_some(("UNITS", "/units")));
     let text = match is_csv {
         true => usage_csv(&rows)?,
         false => table(&columns, &rows, &format!("no usage from {from} to {to}")),

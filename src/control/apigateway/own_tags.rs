@@ -4,7 +4,8 @@ use turnpike_catalog::{Catalog, Feature};
 use turnpike_control::wire::Error;
 use turnpike_control::{Control, system_tags};
 use turnpike_model::connection::{PASSTHROUGH_TAG, RESUME_TAG, STREAM_LIFETIME_TAG};
-use turnpike_model::http::{ResponseCache, TRANSFER_MODE_TAG};
+use turnpike_model::cost::{COST_TAG, Cost};
+use turnpike_model::http::{ResponseCache, RouteKey, TRANSFER_MODE_TAG};
 use turnpike_model::readings::PATHS_TAG;
 use turnpike_model::rest::behavior::{BEHAVIOR_TAG, BehaviorVersion};
 use turnpike_model::rest::{ROLLOUT_TAG, Strings, USAGE_IDENTIFIER_TAG};
@@ -42,8 +43,7 @@ pub(crate) async fn admit(
             Ok(()) if tag.holders.contains(&holder) => {}
             Err(_) | Ok(()) => continue,
         }
-        let is_dormant =
-            key == tag.name && tag.naming != Naming::Established && !active.contains(key);
+        let is_dormant = tag.is_dormant(key, &active);
         if is_dormant {
             require_name(&control.catalog, tag).await?;
             active.insert(key);
@@ -94,12 +94,24 @@ pub(crate) fn check_value(tag: &Tag, key: &str, value: &str) -> Result<(), Strin
             let describe = |error| format!("Invalid value of tag '{key}': {error}");
             return Plan::of_tag(value).map(drop).map_err(describe);
         }
+        TagValues::Cost => return check_cost(key, value),
         TagValues::Cache => return ResponseCache::parse(value).map(drop),
         _ if tag.tolerates_invalid || tag.accepts(value) => return Ok(()),
         TagValues::AnyOf(_) => value.split(' ').find(|word| !tag.accepts(word)).unwrap_or(value),
         _ => value,
     };
     Err(format!("Invalid value '{invalid}' of tag '{key}': expected {}", tag.expected))
+}
+
+fn check_cost(key: &str, value: &str) -> Result<(), String> {
+    if key.strip_prefix(COST_TAG).and_then(RouteKey::parse).is_none() {
+        return Err(format!(
+            "Invalid tag '{key}': expected a route after the last colon, as in \
+             '{COST_TAG}POST /reports'"
+        ));
+    }
+    let describe = |error| format!("Invalid value '{value}' of tag '{key}': {error}");
+    Cost::parse(value).map(drop).map_err(describe)
 }
 
 /// Rejects a name that a member of an earlier release would ignore.

@@ -45,13 +45,21 @@ pub fn add_label(row: &mut Value) {
     };
 }
 
+/// Whether some offers, subscriptions or rows of an export include a plan that counts units. Only then
+/// do their tables get a column for that.
+pub fn has_units(rows: &[Value]) -> bool {
+    rows.iter().any(|row| row["counts"].is_string())
+}
+
 /// The rows of a usage export as CSV.
 pub fn usage_csv(rows: &[Value]) -> std::io::Result<String> {
     let cell = |row: &Value, member: &str| match (member, row[member].as_i64()) {
         ("start" | "end", Some(seconds)) => turnpike_observe::clock::rfc3339(seconds),
         _ => scalar(&row[member]).unwrap_or_default(),
     };
-    let cells = |row: &Value| USAGE_COLUMNS.iter().map(|(_, member)| cell(row, member)).collect();
+    let mut columns = USAGE_COLUMNS.to_vec();
+    columns.extend(has_units(rows).then_some(("units", "units")));
+    let cells = |row: &Value| columns.iter().map(|(_, member)| cell(row, member)).collect();
     let rows: Vec<_> = rows.iter().map(cells).collect();
-    crate::spreadsheet::csv(&USAGE_COLUMNS.map(|(heading, _)| heading), &rows)
+    crate::spreadsheet::csv(&Vec::from_iter(columns.iter().map(|(heading, _)| *heading)), &rows)
 }

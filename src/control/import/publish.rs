@@ -245,7 +245,7 @@ impl Published {
         let mut lines = self.headlines();
         if let Some(Access { plan, .. }) = &self.access {
             let id = text(&plan["id"]);
-            lines.push(format!("usage plan: {id} ({})", usage_plan::describe(&plan["quota"])));
+            lines.push(format!("usage plan: {id} ({})", usage_plan::describe(plan)));
             lines.push(match self.new_key() {
                 Some(value) => format!("API key:    {value}"),
                 None => format!("API keys:   turnpike keys list --plan {id} --show-values"),

@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 
 use crate::client::{Client, all};
 use turnpike_mapping::query::encoded;
+use turnpike_model::cost::Measure;
 use turnpike_model::json::{items, text};
 
 /// The tag that marks a plan of this command. Its value is `API/STAGE`.
@@ -88,16 +89,17 @@ pub(crate) async fn change(
     let Some(own) = plans.iter().find(|plan| plan["tags"][TAG] == format!("{api}/{stage}")) else {
         return Ok(None);
     };
-    let old = describe(&own["quota"]);
-    let new = describe(&json!({"limit": limit, "period": period}));
+    let old = describe(own);
+    let new = describe(&json!({"quota": {"limit": limit, "period": period}, "tags": own["tags"]}));
     let id = text(&own["id"]);
     Ok((old != new).then(|| format!("every key of usage plan {id} gets {new} instead of {old}")))
 }
 
 /// A plan's quota in words.
-pub(crate) fn describe(quota: &Value) -> String {
+pub(crate) fn describe(plan: &Value) -> String {
+    let (quota, measure) = (&plan["quota"], Measure::of_tags(&plan["tags"]));
     match quota["period"].as_str().map(str::to_ascii_lowercase) {
-        Some(period) => format!("{} requests per {period}", quota["limit"]),
+        Some(period) => format!("{} {measure} per {period}", quota["limit"]),
         None => "no quota".to_owned(),
     }
 }

@@ -8,7 +8,7 @@ use crate::release::Release;
 use turnpike_catalog::keys;
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::rest::{ROLLOUT_TAG, Served};
-use turnpike_model::tags::{Naming, TAGS, Tagged};
+use turnpike_model::tags::{TAGS, Tagged};
 
 const IMPORTS: Rule<'_> = Rule::notice(
     "repeated-imports",
@@ -101,6 +101,7 @@ fn check_stage(
 /// The names of a resource's tags that are settings, but do not act.
 fn dormant(resource: &impl Tagged) -> impl Iterator<Item = String> {
     let (tags, active) = resource.stored_tags();
-    let newer = TAGS.iter().filter(|tag| tag.naming != Naming::Established).map(|tag| tag.name);
-    newer.filter(|name| tags.contains_key(*name) && !active.contains(name)).map(str::to_owned)
+    TAGS.iter()
+        .flat_map(move |tag| tags.keys().filter(move |key| tag.is_dormant(key, active)))
+        .cloned()
 }

@@ -4,6 +4,7 @@
 //! Everything is compiled when a stage is deployed; requests only evaluate.
 
 pub mod brief;
+pub mod cost_scanner;
 mod depth;
 pub mod detached;
 pub mod document;

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use serde::Serialize;
 use serde_json::{Map, Value};
 use turnpike_catalog::{Catalog, keys};
+use turnpike_model::cost::COST_TAG;
 use turnpike_model::id::{ApiId, DeploymentId};
 use turnpike_model::key_sources::KEY_SOURCES_TAG;
 use turnpike_model::tags::{self, CORS_TAG, PREFLIGHTS_TAG, Tagged};
@@ -108,7 +109,9 @@ pub fn deployed_tags(api: &impl Tagged) -> rest::Strings {
     let named =
         [CORS_TAG, PREFLIGHTS_TAG, http::TRANSFER_MODE_TAG, KEY_SOURCES_TAG, TRANSPARENT_TAG];
     let mut tags = tags::acting(api);
-    tags.retain(|key, _| named.iter().chain(&DEPENDENT_TAGS).any(|name| name == key));
+    tags.retain(|key, _| {
+        key.starts_with(COST_TAG) || named.iter().chain(&DEPENDENT_TAGS).any(|name| name == key)
+    });
     tags
 }
 

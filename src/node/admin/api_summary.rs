@@ -327,10 +327,10 @@ fn protection(outline: &StageOutline, viewer: &Viewer<'_>) -> Vec<Value> {
 }
 
 fn plan(plan: &UsagePlan) -> Value {
+    let unit = plan.measure().unless_default().map(|it| format!(" {it}")).unwrap_or_default();
     let quota = plan
         .quota
-        .as_ref()
-        .map(|it| format!("{} per {}", it.limit, it.period.as_str().to_lowercase()));
+        .map(|it| format!("{}{unit} per {}", it.limit, it.period.as_str().to_lowercase()));
     let rate =
         plan.throttle.as_ref().and_then(|it| it.rate_limit).map(|it| format!("{it} per second"));
     let limits = Vec::from_iter(quota.into_iter().chain(rate)).join(", ");

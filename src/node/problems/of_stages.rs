@@ -1,4 +1,4 @@
-//! The problems of stages: failing requests, and rollouts that do not advance.
+//! The problems of stages: failing requests, missing costs, and rollouts that do not advance.
 
 use std::collections::BTreeMap;
 
@@ -11,6 +11,7 @@ use crate::figures::Figures;
 use turnpike_catalog::keys;
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::text::counted;
+use turnpike_observe::missing_costs::{MissingCosts, RouteOfStage};
 use turnpike_rollouts::{OpenRollout, RolloutProgress};
 use turnpike_traffic::stage::{CompiledStage, Side, StageBackend};
 
@@ -102,6 +103,26 @@ fn describe(figures: &Figures, stage: &CompiledStage, side: Side, failing: Faili
         nodes,
         ..problem
     }
+}
+
+/// The routes whose backends have recently responded without a valid cost on this node.
+pub(super) fn missing_costs(figures: &Figures, missing: &MissingCosts) -> Vec<Problem> {
+    let problem = |(RouteOfStage { api, stage, route }, detail): (RouteOfStage, String)| {
+        let served = figures.directory.find(&api, &stage)?;
+        let subject = format!("{route} of {}", label(figures, &served.api, &served.name));
+        let summary = format!(
+            "Responses to {subject} have no valid cost, so callers pay the route's reserve."
+        );
+        let next = "Have the backend report the cost in every successful response, or correct the \
+                    route's cost.";
+        Some(Problem {
+            detail: Some(detail),
+            api: Some(api),
+            stage: Some(stage),
+            ..Problem::new(ProblemKind::MissingCost, subject, summary, next)
+        })
+    };
+    missing.recent().into_iter().filter_map(problem).collect()
 }
 
 /// The rollouts that are held or paused.

@@ -26,6 +26,7 @@ pub(crate) enum ProblemKind {
     DomainCertificate,
     ClientCertificate,
     HeldRollout,
+    MissingCost,
     UnenforcedRule,
     IgnoredSetting,
     /// A kind that a node of a later release has reported.
@@ -36,7 +37,13 @@ pub(crate) enum ProblemKind {
 impl ProblemKind {
     /// Whether several nodes can report one problem of this kind. Any other subject names its node.
     pub(super) fn is_seen_by_several(self) -> bool {
-        matches!(self, Self::UnhealthyTarget | Self::CertificateFile | Self::IgnoredSetting)
+        matches!(
+            self,
+            Self::UnhealthyTarget
+                | Self::CertificateFile
+                | Self::MissingCost
+                | Self::IgnoredSetting
+        )
     }
 }
 

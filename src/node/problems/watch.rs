@@ -11,7 +11,7 @@ use turnpike_cluster::Message;
 use super::problem::{FirstSeen, Problem, ProblemKind};
 use super::traffic::{StageLabels, StageReport, Traffic};
 use super::verdict::WINDOW;
-use super::{of_members, of_node, of_settings};
+use super::{of_members, of_node, of_settings, of_stages};
 use crate::figures::Figures;
 use crate::tls;
 use turnpike_apigateway::mistakes::MistakeFinder;
@@ -146,6 +146,7 @@ impl Watch {
         }
         own.extend(mistakes.of_node().iter().map(of_settings::ignored));
         own.extend(of_node::targets(figures));
+        own.extend(of_stages::missing_costs(figures, monitor.explain.missing_costs()));
         state.of_members = of_members::find(&figures.cluster, now);
         state.first_seen.date(own.iter_mut().chain(&mut state.of_members), now);
         state.own = own;

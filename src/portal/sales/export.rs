@@ -12,6 +12,7 @@ use crate::sales::Sales;
 use crate::types::{Page, Period, UsageRow};
 use turnpike_catalog::keys;
 use turnpike_model::id::UsagePlanId;
+use turnpike_model::rest::UsagePlan;
 use turnpike_model::rest::usage::Window;
 
 /// Maximum number of days in an export, as in GetUsage.
@@ -100,6 +101,7 @@ impl Sales {
             plan: id.clone(),
             is_customer_deleted: account.found.is_none(),
             is_plan_deleted: plan.is_none(),
+            measure: plan.as_ref().map(UsagePlan::measure).unwrap_or_default(),
             plan_name: plan.map_or(history.name, |plan| plan.name),
             periods,
             is_subscribed,

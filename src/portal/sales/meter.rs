@@ -184,10 +184,12 @@ impl Sales {
             && self.is_member(account, id)
     }
 
-    /// The current and former plans of a customer that share a stage with a plan.
+    /// The current and former plans of a customer that share a stage with a plan. Requests and units
+    /// cannot be converted, so only plans that count the same quantity are included.
     fn alternatives(&self, account: &Account, plan: &UsagePlan) -> Result<Vec<UsagePlan>> {
         let mut others = self.known_plans(account)?;
         others.retain(|other| other.id != plan.id && plan.shared_stage(other).is_some());
+        others.retain(|other| other.measure() == plan.measure());
         Ok(others)
     }
 

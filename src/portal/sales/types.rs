@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 use time::Date;
 
+use turnpike_model::cost::Measure;
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
 use turnpike_model::rest::UsagePlan;
 
@@ -237,7 +238,7 @@ pub struct NewKey {
     pub value: String,
 }
 
-/// The usage of a subscription.
+/// The usage of a subscription. If its plan counts units, all amounts are units instead of requests.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Usage {
     /// Requests that count against the current quota period; without a quota, this month's requests.
@@ -270,6 +271,8 @@ pub struct UsageRow {
     pub is_customer_deleted: bool,
     /// Whether the plan has been deleted, and its usage with it.
     pub is_plan_deleted: bool,
+    /// The quantity in `days`.
+    pub measure: Measure,
     /// The periods of the subscription that overlap the range, oldest first.
     pub periods: Vec<Period>,
     /// False if the subscription has ended.

@@ -31,6 +31,7 @@ mod schema;
 
 mod settings;
 
+mod costs;
 mod difference;
 mod forms;
 mod pattern;

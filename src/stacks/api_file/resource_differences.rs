@@ -8,7 +8,7 @@ use crate::observed::Observed;
 use crate::pools::digest;
 use crate::record::{ApplyRecord, plan_id};
 use crate::tags;
-use crate::template::LOG_FORMAT;
+use crate::template::{LOG_FORMAT, log_format_with_units};
 use turnpike_model::json::{items, members, text};
 
 /// The properties of resources, by their logical IDs.
@@ -92,7 +92,12 @@ fn values(resources: &Properties, record: &ApplyRecord, guards: &StageGuards) ->
         set(format!("routes.{route}.rate"), rate(settings, "Throttling"));
     }
     let format = stage["AccessLogSettings"]["Format"].as_str();
-    set("logs".into(), format.map(|it| if it == LOG_FORMAT { "on" } else { it }.to_owned()));
+    let logs = format.map(|format| match format {
+        LOG_FORMAT => "on",
+        _ if format == log_format_with_units() => "on, with units",
+        _ => format,
+    });
+    set("logs".into(), logs.map(str::to_owned));
     for (name, value) in members(&stage["Tags"]).map(|(key, it)| tags::describe(key, text(it))) {
         set(name, Some(value));
     }

@@ -8,9 +8,9 @@ use serde_json::{Map, Value, json};
 
 use crate::forms::{AnyForm, Section, Several};
 use crate::values::{
-    AddressRate, BackendUrl, Count, Flag, HeaderName, HeaderValue, HostName, Issuer, Line,
+    AddressRate, BackendUrl, Count, Counts, Flag, HeaderName, HeaderValue, HostName, Issuer, Line,
     LogFormat, MappedHeader, Mebibytes, Method, Name, Network, Origin, PlanName, PortalName, Quota,
-    Rate, RouteKey, Scope, Seconds, StageName, flag,
+    Rate, RouteKey, Scope, Seconds, StageName, Units, flag,
 };
 use turnpike_model::text::is_alphanumeric_or;
 
@@ -131,8 +131,10 @@ sections! {
     /// The limits of each key in a usage plan.
     #[derive(Default)]
     pub(crate) struct Plan {
-        /// The requests per day, week or month.
+        /// The requests or units per day, week or month.
         pub(crate) quota: Option<Quota>,
+        /// Whether requests or the costs of routes are counted. By default, the quota decides.
+        pub(crate) counts: Option<Counts>,
         /// The requests per second, minute or hour.
         pub(crate) rate: Option<Rate>,
         /// The requests that can come at once. The default is the number in the rate.
@@ -211,6 +213,8 @@ sections! {
     pub(crate) struct RouteSettings {
         /// What callers of the route need.
         pub(crate) auth: Option<AnyForm<Auth>>,
+        /// The units that a request costs, in plans that count units. The default is 1.
+        pub(crate) cost: Option<AnyForm<RouteCost>>,
         /// The route's own service.
         pub(crate) backend: Option<AnyForm<Backend>>,
         /// Whether the route's requests are validated against the document.
@@ -222,6 +226,19 @@ sections! {
         pub(crate) rate: Option<Rate>,
         /// The requests that can come at once. The default is the number in the rate.
         pub(crate) burst: Option<Count>,
+    }
+
+    /// The cost of a request. Exactly one of units, header and json is set.
+    pub(crate) struct RouteCost {
+        /// A fixed cost.
+        pub(crate) units: Option<Units>,
+        /// The response header in which the backend reports the cost.
+        pub(crate) header: Option<HeaderName>,
+        /// The JSON paths at which the backend reports the cost. Their values are summed.
+        pub(crate) json: Option<Several<Line>>,
+        /// The units that the quota must cover before the call, and the price of a response without
+        /// a cost. The default is 1.
+        pub(crate) reserve: Option<Count>,
     }
 
     /// A domain name.
@@ -332,6 +349,7 @@ forms! {
     Headers = "settings such as {request: {x-tenant: acme}}";
     Cache = "a duration", "ttl": Seconds;
     RouteSettings = "settings such as {auth: none}";
+    RouteCost = "a number, {header: NAME} or {json: PATH, reserve: NUMBER}", "units": Units;
     Domain = "a host name", "name": HostName;
     Portal = "a name", "name": PortalName;
     Offer = "settings such as {price: $49 per month}";

@@ -9,6 +9,7 @@ use crate::settings::{Availability, BackendHost, Credential, KeySource, Plan, Ro
 use crate::values::{Flag, HeaderName, Line, Seconds};
 use crate::yaml::FileError;
 use turnpike_control::tag_limits;
+use turnpike_model::cost::{COST_TAG, COUNTS_TAG, Measure};
 use turnpike_model::http::{Cors, ResponseCache};
 use turnpike_model::json::without_nulls;
 use turnpike_model::key_sources::KEY_SOURCES_TAG;
@@ -30,10 +31,11 @@ const LIMIT_HEADERS: &str = "turnpike:rate-limit-headers";
 const MAX_AGE: u64 = 86_400;
 
 /// The setting that each tag stands for, and the unit of its value.
-const SETTINGS: [(&str, &str, &str); 10] = [
+const SETTINGS: [(&str, &str, &str); 11] = [
     (AVAILABILITY, "availability", ""),
     (BACKEND_HOST_TAG, "backend-host", ""),
     (CACHE, "cache", ""),
+    (COUNTS_TAG, "counts", ""),
     (CREDENTIAL_TAG, "backend-credential.header", ""),
     (KEY_SOURCES_TAG, "key-sources", ""),
     (LIMIT_HEADERS, "rate-limit-headers", ""),
@@ -48,23 +50,34 @@ const SETTINGS: [(&str, &str, &str); 10] = [
 pub(crate) struct PlanLimits {
     /// The limit and its period.
     pub(crate) quota: Option<(u32, &'static str)>,
+    pub(crate) measure: Measure,
     pub(crate) rate: Option<TokenRate>,
     pub(crate) tags: Strings,
 }
 
 impl PlanLimits {
-    pub(crate) fn new(plan: &Plan, rate: Option<TokenRate>) -> Self {
+    pub(crate) fn new(plan: &Plan, rate: Option<TokenRate>) -> Result<Self, &'static str> {
+        let (quota, stated) =
+            (plan.quota.as_ref().map(|it| it.0), plan.counts.as_ref().map(|it| it.0));
+        let measure = match (stated, quota.and_then(|it| it.2)) {
+            (Some(one), Some(other)) if one != other => return Err("this contradicts the quota"),
+            (one, other) => one.or(other).unwrap_or_default(),
+        };
         let prefers_serving = plan.availability == Some(Availability::PreferServing);
         let tags = collect([
             (AVAILABILITY, prefers_serving.then(|| PREFER_SERVING.to_owned())),
+            (COUNTS_TAG, (measure == Measure::Units).then(|| measure.to_string())),
             (LIMIT_HEADERS, (plan.rate_limit_headers == Some(Flag(true))).then(|| "on".to_owned())),
         ]);
-        Self { quota: plan.quota.as_ref().map(|it| it.0), rate, tags }
+        Ok(Self { quota: quota.map(|(limit, period, _)| (limit, period)), measure, rate, tags })
     }
 }
 
 /// A tag's name and value in the file's terms.
 pub(crate) fn describe(key: &str, value: &str) -> (String, String) {
+    if let Some(route) = key.strip_prefix(COST_TAG) {
+        return (format!("routes.{route}.cost"), value.to_owned());
+    }
     let name = Tag::named(key).map_or(key, |tag| tag.name);
     match SETTINGS.iter().find(|(tag, ..)| *tag == name) {
         Some((_, setting, unit)) => ((*setting).to_owned(), format!("{value}{unit}")),

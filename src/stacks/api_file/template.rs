@@ -10,6 +10,7 @@ use crate::guards::{TokenRate, visibility};
 use crate::record::{ApplyRecord, METADATA_KEY, plan_id};
 use crate::tags::PlanLimits;
 use crate::wanted::{CertificateChain, WantedApi};
+use turnpike_model::cost::Measure;
 use turnpike_model::http::KEY_FROM_HEADER;
 use turnpike_model::json::{children, items, members, without_nulls};
 
@@ -26,6 +27,11 @@ pub(crate) const LOG_FORMAT: &str = concat!(
     r#""status":"$context.status","bytes":"$context.responseLength","#,
     r#""milliseconds":"$context.responseLatency"}"#,
 );
+
+/// The default format for an API with a plan that counts units.
+pub(crate) fn log_format_with_units() -> String {
+    format!(r#"{},"units":"$context.units"}}"#, LOG_FORMAT.trim_end_matches('}'))
+}
 
 struct TemplateWriter<'a> {
     api: &'a WantedApi,
@@ -168,7 +174,9 @@ impl TemplateWriter<'_> {
         let arn =
             format!("arn:${{AWS::Partition}}:logs:${{AWS::Region}}:${{AWS::AccountId}}:{group}");
         let log = self.api.file.settings.logs.as_ref().map(|logs| {
-            let format = logs.format.as_ref().map_or(LOG_FORMAT, |it| &it.0);
+            let has_units = self.api.plans.values().any(|plan| plan.measure == Measure::Units);
+            let default = if has_units { log_format_with_units() } else { LOG_FORMAT.to_owned() };
+            let format = logs.format.as_ref().map_or(default, |it| it.0.clone());
             json!({"DestinationArn": {"Fn::Sub": arn}, "Format": format})
         });
         let properties = without_empty(json!({
@@ -257,7 +265,11 @@ impl TemplateWriter<'_> {
     }
 }
 
-fn plan(name: &str, PlanLimits { quota, rate, tags }: &PlanLimits, former: Option<&str>) -> Value {
+fn plan(
+    name: &str,
+    PlanLimits { quota, rate, tags, .. }: &PlanLimits,
+    former: Option<&str>,
+) -> Value {
     let stages = [json!({"Ref": "Stage"})].into_iter().chain(former.map(Value::from));
     let stages = stages.map(|stage| json!({"ApiId": {"Ref": "Api"}, "Stage": stage}));
     let tags: Vec<_> =

@@ -13,6 +13,7 @@ use serde_json::Value;
 use crate::pattern::RoutePattern;
 use crate::variables;
 use turnpike_mapping::http_parameters::{Direction, is_reserved, parse_value};
+use turnpike_model::cost::Measure;
 use turnpike_model::duration;
 use turnpike_model::http::DEFAULT;
 use turnpike_model::rest::{Strings, Verb};
@@ -77,8 +78,14 @@ values! {
     Seconds(u64) = seconds, {"type": ["string", "integer"], "examples": ["30s", "5m"]};
     /// A size in MiB.
     Mebibytes(u32) = mebibytes, {"type": "string", "examples": ["10MiB", "2GiB"]};
-    /// A number of requests, and its period as usage plans name it.
-    Quota((u32, &'static str)) = quota, {"type": "string", "examples": ["1000/day"]};
+    /// A fixed cost.
+    Units(u32) = units, {"type": "integer", "minimum": 0};
+    /// The quantity that a plan counts.
+    Counts(Measure) = |text| Measure::parse(text).ok_or("expected requests or units".into()),
+        {"enum": Measure::NAMES};
+    /// A limit, its period as usage plans name it, and the quantity if the text names one.
+    Quota((u32, &'static str, Option<Measure>)) = quota,
+        {"type": "string", "examples": ["1000/day", "1000000 units/month"]};
     /// A number of requests, and its period in seconds.
     Rate((u32, u64)) = rate, {"type": "string", "examples": ["10/second", "100/minute"]};
     /// A [`Rate`] that a web ACL can count.
@@ -193,13 +200,25 @@ fn per_period(text: &str) -> Option<(u32, String)> {
     Some((count(number).ok()?, period.trim().to_ascii_lowercase()))
 }
 
-fn quota(text: &str) -> Result<(u32, &'static str), String> {
-    let parsed = per_period(text).and_then(|(limit, period)| {
+fn units(text: &str) -> Result<u32, String> {
+    let advice = "or {header: NAME} or {json: PATH} for a cost that the backend reports";
+    let expected = |_| format!("expected a number from 0 to {}, {advice}", i32::MAX);
+    if text == "0" { Ok(0) } else { count(text).map_err(expected) }
+}
+
+fn quota(text: &str) -> Result<(u32, &'static str, Option<Measure>), String> {
+    let (amount, period) = text.split_once('/').unwrap_or_default();
+    let number = amount.trim_end_matches(|it: char| it.is_ascii_alphabetic() || it == ' ');
+    let parsed = per_period(&format!("{number}/{period}")).and_then(|(limit, period)| {
+        let measure = match amount[number.len()..].trim().to_ascii_lowercase().as_str() {
+            "" => None,
+            word => Some(Measure::parse(word)?),
+        };
         let mut known = ["DAY", "WEEK", "MONTH"].into_iter();
-        Some((limit, known.find(|it| it.eq_ignore_ascii_case(&period))?))
+        Some((limit, known.find(|it| it.eq_ignore_ascii_case(&period))?, measure))
     });
-    let advice = "expected a number per day, week or month, such as 1000/day; for a shorter \
-                  period, use rate";
+    let advice = "expected a number per day, week or month, such as 1000/day or 1000000 \
+                  units/month; for a shorter period, use rate";
     parsed.ok_or_else(|| advice.into())
 }
 

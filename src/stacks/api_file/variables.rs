@@ -13,7 +13,7 @@ const NAMES: &str = "accountId apiId authorizer.error authorizer.latency \
     integrationLatency integrationStatus isCanaryRequest operationName path protocol requestId \
     requestTime requestTimeEpoch resourcePath responseLatency responseLength routeKey stage status \
     tlsVersion tunnel.bytesReceived tunnel.bytesSent tunnel.closeReason tunnel.duration \
-    waf.error waf.latency waf.status wafResponseCode webaclArn xrayTraceId";
+    units waf.error waf.latency waf.status wafResponseCode webaclArn xrayTraceId";
 /// The start of the variables with a token's claims.
 const CLAIMS: &str = "authorizer.claims.";
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
+use crate::costs::FileCosts;
 use crate::document::ApiDocument;
 use crate::file::Environment;
 use crate::forms::Several;
@@ -85,7 +86,10 @@ impl WantedApi {
             let route = RouteBehavior::new(&layers, &pattern, &base, &path);
             routes.insert(pattern, route);
         }
-        let warnings = warnings::all(&file, &document, &routes, &layers);
+        let plans = plans(&file, routes.values().any(|route| route.access.needs_key))?;
+        let costs = FileCosts::new(&file, &layers)?;
+        let mut warnings = warnings::all(&file, &document, &routes, &layers);
+        warnings.extend(costs.warnings(&routes, &plans));
         let mut pools: Vec<_> =
             layers.iter().filter_map(|it| it.destination.clone()?.pool).collect();
         pools.sort_by(|one, other| one.name.cmp(&other.name));
@@ -95,12 +99,12 @@ impl WantedApi {
         if let Some(cors) = tags::cors(&file)? {
             document[CORS] = cors;
         }
-        let api_tags = tags::of_api(&file, validates)?;
-        let has_keys = routes.values().any(|route| route.access.needs_key);
+        let mut api_tags = tags::of_api(&file, validates)?;
+        api_tags.extend(costs.tags(&routes)?);
         Ok(Self {
             digest: digest(&json!([document, api_tags]), 32),
             stage_tags: tags::of_stage(&file)?,
-            plans: plans(&file, has_keys)?,
+            plans,
             usual: RouteBehavior::new(&layers[..1], &RoutePattern::of_key("ANY /"), &base, "/"),
             certificate: None,
             file,
@@ -328,7 +332,9 @@ fn plans(file: &Environment, has_keys: bool) -> Result<BTreeMap<String, PlanLimi
     let mut all = BTreeMap::new();
     for (name, plan) in &file.settings.plans {
         let rate = token_rate(file, &["plans", &name.0], &plan.rate, &plan.burst)?;
-        all.insert(name.0.clone(), PlanLimits::new(plan, rate));
+        let limits = PlanLimits::new(plan, rate);
+        let limits = limits.map_err(|why| file.error(&["plans", &name.0, "counts"], why))?;
+        all.insert(name.0.clone(), limits);
     }
     if has_keys && all.is_empty() {
         all.insert(DEFAULT_PLAN.to_owned(), PlanLimits::default());

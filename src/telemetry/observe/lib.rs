@@ -15,6 +15,7 @@ pub mod log_limiter;
 pub mod method_metrics;
 pub mod metrics;
 pub mod mirror_figures;
+pub mod missing_costs;
 pub mod per_thread;
 pub mod plan_metrics;
 pub mod process;

@@ -163,6 +163,10 @@ metrics! {
         "Requests with an API key, by usage plan and outcome: `allowed`, `throttled`, `refused`, \
          `undecided` or `unavailable`. A refused request exceeded the quota. The cluster causes the \
          last two: the quota check timed out, or a part of the rate limit was out of reach.";
+    PLAN_UNITS: Counter "turnpike_plan_units_total", &["plan"],
+        "Units that this node has charged, by usage plan. Only plans that count units have a series.";
+    COSTS_MISSING: Counter "turnpike_costs_missing_total", &["api", "stage", "route"],
+        "Successful responses without a valid cost, which were charged their route's reserve.";
     LEASES: Counter "turnpike_quota_leases_total", &["plan"],
         "Quota leases that this node acquired, by usage plan.";
     QUOTA_WAITS: Counter "turnpike_quota_waits_total", &["plan"],

@@ -1,9 +1,12 @@
 //! The counters of one usage plan. Their names are in [`metrics`](super::metrics).
 
+use std::sync::OnceLock;
+
 use metrics::{Counter, counter, gauge};
 
 use super::metrics::{
-    LEASES, PLAN_REQUESTS, PLANS_CUT_OFF, QUOTA_CROSSED, QUOTA_STRANDED, QUOTA_WAITS, RATE_WAITS,
+    LEASES, PLAN_REQUESTS, PLAN_UNITS, PLANS_CUT_OFF, QUOTA_CROSSED, QUOTA_STRANDED, QUOTA_WAITS,
+    RATE_WAITS,
 };
 
 /// The counters of one usage plan.
@@ -18,6 +21,8 @@ pub struct PlanMetrics {
     waits: Counter,
     rate_waits: Counter,
     stranded: Counter,
+    /// Created at the first charge, so that plans which count requests have no series.
+    units: OnceLock<Counter>,
 }
 
 impl PlanMetrics {
@@ -35,12 +40,19 @@ impl PlanMetrics {
             waits: counter!(QUOTA_WAITS.name, "plan" => plan.to_owned()),
             rate_waits: counter!(RATE_WAITS.name, "plan" => plan.to_owned()),
             stranded: counter!(QUOTA_STRANDED.name, "plan" => plan.to_owned()),
+            units: OnceLock::new(),
         }
     }
 
     /// Counts a request that passed.
     pub fn allowed(&self) {
         self.allowed.increment(1);
+    }
+
+    /// Counts the cost of a request.
+    pub fn charged(&self, units: u64) {
+        let counter = || counter!(PLAN_UNITS.name, "plan" => self.plan.clone());
+        self.units.get_or_init(counter).increment(units);
     }
 
     /// Counts a request that exceeded a rate.

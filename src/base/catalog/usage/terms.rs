@@ -7,6 +7,7 @@ use turnpike_cluster::NodeId;
 
 use super::seats::{Allowances, Seat, SeatId, Seats};
 use crate::{Documents, Error, keys};
+use turnpike_model::cost::Measure;
 use turnpike_model::id::UsagePlanId;
 use turnpike_model::rest::usage::{Window, date};
 use turnpike_model::rest::{QuotaPeriod, UsagePlan};
@@ -35,6 +36,8 @@ pub struct Terms {
     pub plan: UsagePlanId,
     /// The amount that the quota allows in the period, without grants.
     pub limit: Option<u64>,
+    /// The quantity that the plan counts.
+    pub measure: Measure,
     /// The open day, in days since 1970; zero if no day was opened yet.
     pub today: u32,
     /// The first day of the quota's period.
@@ -90,7 +93,8 @@ impl Terms {
             shares.insert(*id, Share { allowance, is_down, is_lost });
         }
         let elapsed = Window { last: date_of(today), ..period };
-        Self { plan: plan.id.clone(), limit, today, first_day, last_day, elapsed, shares, sums }
+        let (plan, measure) = (plan.id.clone(), plan.measure());
+        Self { plan, limit, measure, today, first_day, last_day, elapsed, shares, sums }
     }
 
     /// Reads the terms of the open day.

@@ -31,7 +31,7 @@ pub use proxies::{
 pub use service::{Answer, Client, Opening, Received, Service, bad_request, malformed, whole};
 pub use timeouts::{ReadTimeouts, Timeouts};
 pub use tunnel::Inbound;
-pub use workers::{Opened, Worker, WorkerSetup, Workers};
+pub use workers::{Opened, Worker, WorkerSetup, Workers, has_stopped, spawn_as_connection};
 
 /// The HTTP server of one worker thread. It shares nothing with those of others.
 pub struct Server {

@@ -3,10 +3,11 @@
 //! `SO_REUSEPORT` would spare the handover. It is not used, because it distributes a few connections
 //! unevenly, and lets any process of the same user take a share of them.
 
+use std::cell::RefCell;
 use std::io;
 use std::net::{TcpListener, TcpStream};
-use std::rc::Rc;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::rc::{self, Rc};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -50,6 +51,29 @@ const HANDSHAKE_TIME: Duration = Duration::from_millis(10);
 /// Interval at which the numbers of connections are checked, when they are waited for.
 const POLL: Duration = Duration::from_millis(10);
 
+thread_local! {
+    /// The worker of this thread, and the flag that is set when its listener gives up on requests.
+    static CURRENT: RefCell<(rc::Weak<Thread>, Arc<AtomicBool>)> = RefCell::default();
+}
+
+/// Starts a task that outlives its request. A worker counts the task as a connection, so a graceful
+/// stop waits for it.
+pub fn spawn_as_connection(task: LocalBoxFuture<'static, ()>) {
+    let counted = CURRENT.with_borrow(|(thread, _)| thread.upgrade()).map(|thread| {
+        thread.team.members[thread.index].connections.fetch_add(1, Relaxed);
+        Counted(thread)
+    });
+    spawn_local(async move {
+        task.await;
+        drop(counted);
+    });
+}
+
+/// Whether this thread's worker is dropping the requests that have outlasted its stop.
+pub fn has_stopped() -> bool {
+    CURRENT.try_with(|current| current.borrow().1.load(Relaxed)).unwrap_or(true)
+}
+
 /// A connection on which HTTP can start, and its trusted proxy if it has one.
 pub type Opened = (ClientStream, Option<Box<Proxied>>);
 
@@ -91,6 +115,7 @@ struct Team {
     /// Number of connections that were offered to a worker.
     turn: AtomicUsize,
     is_stopping: watch::Sender<bool>,
+    has_stopped: Arc<AtomicBool>,
 }
 
 #[repr(align(128))]
@@ -114,8 +139,8 @@ impl Workers {
             (0..workers).map(|_| mpsc::unbounded_channel()).unzip();
         let member = |queue| Member { connections: AtomicUsize::new(0), queue };
         let members = queues.into_iter().map(member).collect();
-        let team =
-            Arc::new(Team { members, turn: 0.into(), is_stopping: watch::Sender::new(false) });
+        let (turn, is_stopping, has_stopped) = Default::default();
+        let team = Arc::new(Team { members, turn, is_stopping, has_stopped });
         let (started, results) = std::sync::mpsc::channel();
         let mut threads = Vec::new();
         for (index, queue) in receivers.into_iter().enumerate() {
@@ -155,6 +180,7 @@ impl Workers {
         if gracefully {
             let _ = timeout(self.drain, draining).await;
         }
+        self.team.has_stopped.store(true, Relaxed);
         for thread in &self.threads {
             thread.stop();
         }
@@ -208,6 +234,7 @@ impl Thread {
         #[expect(deprecated, reason = "the successor is unsafe, and a listener owns its file")]
         let socket = socket.map(|it| AsyncFd::with_interest(it, Interest::READABLE)).transpose()?;
         let this = Rc::new(self);
+        CURRENT.set((Rc::downgrade(&this), Arc::clone(&this.team.has_stopped)));
         let receiving = Rc::clone(&this);
         spawn_local(async move {
             while let Some((connection, socket)) = queue.recv().await {

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Strings, spelled};
 use crate::active_tags::{ActiveTags, Tagged, tagged};
+use crate::cost::Measure;
 use crate::id::{ApiId, ApiKeyId, StageName, UsagePlanId};
 
 /// The tag of a usage plan that adds `RateLimit` headers to responses: `on` or `off`.
@@ -113,6 +114,11 @@ impl UsagePlan {
     /// Whether responses report a key's limits to its caller.
     pub fn reports_limits(&self) -> bool {
         self.tag(RATE_LIMIT_HEADERS_TAG) == Some("on")
+    }
+
+    /// The quantity that the plan's quota and usage count.
+    pub fn measure(&self) -> Measure {
+        Measure::of(self)
     }
 
     /// A stage that both plans include, if there is one.

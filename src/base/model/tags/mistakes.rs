@@ -1,6 +1,6 @@
 //! Finds the tags that were probably meant as settings, but have no effect.
 
-use super::{ActiveTags, Naming, PREFIX, TAGS, Tag, TagHolder, TagValues};
+use super::{ActiveTags, PREFIX, TAGS, Tag, TagHolder, TagValues};
 use crate::rest::Strings;
 use crate::spelling::likely;
 use crate::transparent::{DEPENDENT_TAGS, TRANSPARENT_TAG, is_transparent};
@@ -61,7 +61,7 @@ fn of_setting(
     if !tag.accepts(value) {
         return Some(("its value is invalid".into(), format!("expected {}", tag.expected)));
     }
-    if key == tag.name && tag.naming != Naming::Established && !active.contains(key) {
+    if tag.is_dormant(key, active) {
         let cause = "a release that ignored this name has stored it";
         return Some((cause.into(), "set it again to activate it, or remove it".into()));
     }
@@ -78,7 +78,8 @@ fn of_setting(
 
 /// The setting that an unknown key resembles.
 fn meant(key: &str, value: &str) -> Option<&'static Tag> {
-    let settings = || TAGS.iter().filter(|tag| tag.values != TagValues::Mark);
+    let settings =
+        || TAGS.iter().filter(|tag| !matches!(tag.values, TagValues::Mark | TagValues::Cost));
     let bare = |tag: &'static Tag| &tag.name[PREFIX.len()..];
     let short = |tag: &'static Tag| tag.name.rsplit(':').next().unwrap_or_default();
     let (start, rest) = key.split_once([':', '-', '_', '.', '/']).unwrap_or((key, ""));

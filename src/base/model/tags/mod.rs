@@ -7,6 +7,7 @@ mod mistakes;
 mod table;
 
 pub use crate::active_tags::{ActiveTags, PREFIX, Tagged};
+use crate::cost::{COST_TAG, Cost, cost_tags};
 use crate::http::{self, Protocol, ResponseCache};
 use crate::rest::{Sticky, Strings, UsageIdentifier};
 use crate::transparent::is_credential_header;
@@ -69,6 +70,8 @@ pub enum TagValues {
     Origins,
     /// The name of a header that can carry a credential.
     Header,
+    /// A [`Cost`]. An API has one such tag for each route, whose key ends the tag's name.
+    Cost,
     /// Any string.
     Text,
     /// Turnpike sets the tag to mark a resource.
@@ -141,7 +144,17 @@ impl TagHolder {
 impl Tag {
     /// The tag that has this name or former name.
     pub fn named(name: &str) -> Option<&'static Self> {
-        TAGS.iter().find(|tag| tag.name == name || tag.key() == name)
+        TAGS.iter().find(|tag| tag.has_name(name) || tag.key() == name)
+    }
+
+    /// Whether a stored key is this tag under its current name.
+    pub fn has_name(&self, key: &str) -> bool {
+        self.name == key || self.values == TagValues::Cost && key.starts_with(COST_TAG)
+    }
+
+    /// Whether a stored key is a newer name of this tag that no release has activated.
+    pub fn is_dormant(&self, key: &str, active: &ActiveTags) -> bool {
+        self.has_name(key) && self.naming != Naming::Established && !active.contains(key)
     }
 
     /// The former name, or else the name.
@@ -175,6 +188,7 @@ impl Tag {
             TagValues::Cache => ResponseCache::parse(value).is_ok(),
             TagValues::Origins => !value.trim().is_empty() && words.all(http::Cors::is_page_origin),
             TagValues::Header => is_credential_header(value),
+            TagValues::Cost => Cost::parse(value).is_ok(),
             TagValues::Plan | TagValues::Text | TagValues::Mark => true,
         }
     }
@@ -195,7 +209,8 @@ pub fn acting(resource: &impl Tagged) -> Strings {
         };
         Some((tag.key().to_owned(), value.to_owned()))
     };
-    TAGS.iter().filter_map(entry).collect()
+    let costs = cost_tags(resource).map(|(name, value)| (name.to_owned(), value.to_owned()));
+    TAGS.iter().filter_map(entry).chain(costs).collect()
 }
 
 #[cfg(test)]

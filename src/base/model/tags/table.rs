@@ -10,6 +10,7 @@ use super::TagHolder::{
 use super::TagValues::{AnyOf, Cache, Claims, Header, Integer, Mark, OneOf, Origins, Plan, Text};
 use super::{Tag, TagHolder, TagValues};
 use crate::connection::{PASSTHROUGH_TAG, RESUME_TAG, STREAM_LIFETIME_TAG};
+use crate::cost::{COUNTS_TAG, Measure};
 use crate::http::{CACHE_TAG, FEATURES_TAG, RestFeature, TRANSFER_MODE_TAG};
 use crate::key_sources::{KEY_SOURCES_TAG, KeySource};
 use crate::portal::{TLS_AT_PROXY, TLS_TAG};
@@ -147,6 +148,18 @@ pub static TAGS: &[Tag] = &[
         ..MARK
     },
     Tag {
+        name: "turnpike:cost:ROUTE",
+        naming: New,
+        label: "Costs of routes",
+        holders: &[RestApi, HttpApi],
+        values: TagValues::Cost,
+        expected: "a number, or header=NAME or json=PATH with an optional reserve=NUMBER",
+        purpose: "Sets the units that a request to a route such as POST /reports costs, from the \
+                  next deployment on.",
+        section: "units.md#with-awss-tools",
+        ..MARK
+    },
+    Tag {
         name: PATHS_TAG,
         label: "Path matching",
         holders: &[RestApi, HttpApi],
@@ -281,6 +294,17 @@ pub static TAGS: &[Tag] = &[
         purpose: "Reports the caller's limits in responses.",
         section: "usage-plans.md",
         ..SWITCH
+    },
+    Tag {
+        name: COUNTS_TAG,
+        naming: New,
+        label: "The plan counts",
+        holders: &[UsagePlan],
+        values: OneOf(Measure::NAMES),
+        expected: "requests or units",
+        purpose: "With units, the quota and the usage count the costs of routes.",
+        section: "units.md#with-awss-tools",
+        ..MARK
     },
     Tag {
         name: "turnpike:token-holders",

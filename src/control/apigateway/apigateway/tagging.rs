@@ -4,6 +4,7 @@ use crate::own_tags::check_value;
 use turnpike_control::system_tags;
 use turnpike_control::tag_limits::{MAX_KEY, MAX_TAGS, MAX_VALUE, RESERVED};
 use turnpike_control::wire::{Error, Input, Members};
+use turnpike_model::cost::{COST_TAG, MAX_COSTS};
 use turnpike_model::http::TRANSFER_MODE_TAG;
 use turnpike_model::rest::Strings;
 use turnpike_model::rest::behavior::BEHAVIOR_TAG;
@@ -26,7 +27,11 @@ pub(crate) fn read(body: &Input) -> Result<Strings, Error> {
 
 /// Something may have these tags.
 pub(crate) fn check(tags: &Strings) -> Result<(), Error> {
-    if tags.len() > MAX_TAGS {
+    let costs = tags.keys().filter(|key| key.starts_with(COST_TAG)).count();
+    if costs > MAX_COSTS {
+        return Err(Error::bad_request(format!("At most {MAX_COSTS} routes can have a cost")));
+    }
+    if tags.len() - costs > MAX_TAGS {
         return Err(Error::bad_request(format!("Tags exceed limit of {MAX_TAGS}")));
     }
     for (key, value) in tags {

@@ -10,9 +10,11 @@ use turnpike_catalog::{Document, Documents, Edit, Key, keys};
 use turnpike_control::system_tags;
 use turnpike_control::wire::{Answer, Error, Members, Page};
 use turnpike_model::arn::{self, Taggable};
+use turnpike_model::cost::Measure;
+use turnpike_model::id::UsagePlanId;
 use turnpike_model::rest::Strings;
 use turnpike_model::rest::behavior::BehaviorVersion;
-use turnpike_model::tags::{ActiveTags, TagHolder};
+use turnpike_model::tags::{ActiveTags, TagHolder, Tagged as TaggedResource};
 
 /// The tags of something that was found, and the edit that gives it others.
 struct Tagged {
@@ -110,6 +112,9 @@ impl Target<'_> {
         let (holder, before) = (self.holder(&thing)?, (&found.tags, &found.active));
         let active = own_tags::admit(self.control, holder, &before, &tags, added).await?;
         if (&tags, &active) != before {
+            if let Taggable::UsagePlan(plan) = &thing {
+                self.warn_of_new_measure(plan, &before, &(&tags, &active));
+            }
             let index = self.commit((found.retag)(tags, active)).await?;
             if ![TagHolder::ApiKey, TagHolder::Product, TagHolder::Other].contains(&holder) {
                 self.control.settle(index).await;
@@ -119,6 +124,23 @@ impl Target<'_> {
             }
         }
         Ok(Answer::empty(204))
+    }
+
+    /// Warns if a plan with usage starts to count another quantity, because its history has no units.
+    fn warn_of_new_measure(
+        &self,
+        plan: &UsagePlanId,
+        before: &impl TaggedResource,
+        after: &impl TaggedResource,
+    ) {
+        let (before, after) = (Measure::of(before), Measure::of(after));
+        if before != after && !self.control.catalog.read(|all| all.users_of(plan, "", 1)).is_empty()
+        {
+            self.control.warn(format!(
+                "The usage plan {plan} now counts {after}. Its reports and its quota take the {before} \
+                 that it has counted so far for {after}."
+            ));
+        }
     }
 
     fn holder(&self, thing: &Taggable) -> Result<TagHolder, Error> {

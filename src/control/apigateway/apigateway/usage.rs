@@ -113,9 +113,10 @@ impl Target<'_> {
             told.1 = i64::try_from(remaining).unwrap_or(i64::MAX);
             let terms = catalog.terms(&plan.value, &measured.gaps)?;
             if let withheld @ 1.. = catalog.position(&terms, &key)?.withheld {
+                let measure = plan.value.measure();
                 self.control.warn(format!(
-                    "{withheld} of the remaining requests are withheld for nodes that do not respond. \
-                     Start those nodes, or remove them and set the remaining requests again."
+                    "{withheld} of the remaining {measure} are withheld for nodes that do not respond. \
+                     Start those nodes, or remove them and set the remaining {measure} again."
                 ));
             }
         }
@@ -197,6 +198,9 @@ pub async fn usage_report(control: &Control, call: &Call, plan: &str) -> Result<
         };
         let mut row =
             json!({"id": id.as_str(), "days": pairs, "withheld": withheld, "hasLeft": !is_member});
+        if let Some(measure) = plan.measure().unless_default() {
+            row["counts"] = measure.into();
+        }
         // Of a key that is gone no more is known.
         if let Some(key) = key {
             row["name"] = json!(key.name);

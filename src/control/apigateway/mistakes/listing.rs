@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use serde_json::json;
 
-use super::{Flaw, Mistake, domain_names, stages};
+use super::{Flaw, Mistake, costs, domain_names, stages};
 use turnpike_catalog::{Catalog, Document, Error, Key, Prefix, keys};
 use turnpike_control::wire::{self, Answer};
 use turnpike_model::annotations::Annotations;
@@ -171,6 +171,9 @@ impl<'a> Search<'a> {
                 self.tags(&resource, TagHolder::RestStage, &stage);
                 self.add(&resource, stages::of_rest_throttles(&stage));
                 self.backends(&resource, &api.id, &stage.served())?;
+                if costs::has_costs(&api) {
+                    self.costs(&resource, (&api.id, &stage.name), &stage.served())?;
+                }
             }
         }
         for api in self.list(&keys::apis())? {
@@ -182,6 +185,9 @@ impl<'a> Search<'a> {
                 self.tags(&resource, TagHolder::stage(api.protocol), &stage);
                 self.add(&resource, stages::of_v2_throttles(&stage));
                 self.backends(&resource, &api.id, &stage.served())?;
+                if costs::has_costs(&api) {
+                    self.costs(&resource, (&api.id, &stage.name), &stage.served())?;
+                }
             }
         }
         Ok(())
@@ -236,6 +242,21 @@ impl<'a> Search<'a> {
         });
         self.pools = pools;
         self.add(resource, flaws?);
+        Ok(())
+    }
+
+    fn costs(
+        &mut self,
+        resource: &Searched,
+        (api, stage): (&ApiId, &StageName),
+        served: &Served,
+    ) -> Result<(), Error> {
+        let (catalog, Some(id)) = (self.catalog, served.deployments().last()) else {
+            return Ok(());
+        };
+        let unmatched =
+            self.extract(format!("{api}/{id}/costs"), 0, || costs::unmatched(catalog, api, id))?;
+        self.add(resource, costs::flaws(catalog, (api, stage), unmatched)?);
         Ok(())
     }
 

@@ -3,6 +3,7 @@
 //! The call that stores such a setting gets a warning header. AWS's tools do not show that header,
 //! so `turnpike doctor` and the console list the mistakes of the whole cluster.
 
+mod costs;
 mod domain_names;
 mod listing;
 mod stages;

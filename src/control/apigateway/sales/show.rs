@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use super::Outcome;
+use turnpike_model::cost::Measure;
 use turnpike_sales::{Customer, Offer, Sales, Settings, Subscription, UsageRow};
 
 pub(super) fn settings(sales: &Sales, portal: &str) -> Outcome {
@@ -30,8 +31,16 @@ pub(super) fn settings(sales: &Sales, portal: &str) -> Outcome {
     }))
 }
 
+/// Adds the member `counts` for a plan that counts units.
+fn with_measure(mut shown: Value, measure: Measure) -> Value {
+    if let Some(measure) = measure.unless_default() {
+        shown["counts"] = measure.into();
+    }
+    shown
+}
+
 pub(super) fn offer(Offer { plan, terms }: &Offer) -> Value {
-    json!({
+    let shown = json!({
         "planId": plan.id,
         "planName": plan.name,
         "description": plan.description,
@@ -42,7 +51,8 @@ pub(super) fn offer(Offer { plan, terms }: &Offer) -> Value {
         "throttle": plan.throttle.map(|it| {
             json!({"rateLimit": it.rate_limit, "burstLimit": it.burst_limit})
         }),
-    })
+    });
+    with_measure(shown, plan.measure())
 }
 
 pub(super) fn customer(sales: &Sales, portal: &str, customer: &Customer) -> Outcome {
@@ -64,12 +74,13 @@ pub(super) fn with_subscriptions(customer: &Customer, subscriptions: Vec<Value>)
 }
 
 pub(super) fn subscription(Subscription { plan, status, since }: &Subscription) -> Value {
-    json!({"planId": plan.id, "planName": plan.name, "status": status, "since": since})
+    let shown = json!({"planId": plan.id, "planName": plan.name, "status": status, "since": since});
+    with_measure(shown, plan.measure())
 }
 
 pub(super) fn usage(row: &UsageRow) -> Value {
-    let UsageRow { customer, periods, days, .. } = row;
-    json!({
+    let UsageRow { customer, periods, days, measure, .. } = row;
+    let shown = json!({
         "customerId": customer.id,
         "email": customer.email,
         "emailVerified": customer.email_verified,
@@ -77,12 +88,13 @@ pub(super) fn usage(row: &UsageRow) -> Value {
         "planId": row.plan,
         "planName": row.plan_name,
         "subscribed": row.is_subscribed,
-        "requests": days.iter().sum::<u64>(),
+        measure.as_str(): days.iter().sum::<u64>(),
         "days": days,
         "start": periods.first().and_then(|period| period.start),
         "end": periods.last().and_then(|period| period.end),
         "periods": periods,
         "customerDeleted": row.is_customer_deleted,
         "planDeleted": row.is_plan_deleted,
-    })
+    });
+    with_measure(shown, *measure)
 }

@@ -1,7 +1,7 @@
 //! API keys. There may be millions, so the control plane filters them and divides them into pages.
 
 use super::prelude::*;
-use super::tags;
+use super::{plans, tags};
 use turnpike_model::tags::TagHolder;
 
 /// The operation that lists them.
@@ -58,6 +58,7 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
         Link("Usage plan", "name", &usage),
         Figure("Quota", "quota/limit"),
         Text("Period", "quota/period"),
+        plans::COUNTS,
     ];
     let plans = visit.all_with(PLANS, json!({"keyId": id})).await;
     let advice = "This key is not in a usage plan. Add it to one to grant access to a stage.";

@@ -1,17 +1,22 @@
 //! Usage plans, their stages, and what their keys have used.
 
+use turnpike_model::cost::Measure;
 use turnpike_model::http::RestFeature;
 use turnpike_model::tags::TagHolder;
 
 use super::prelude::*;
 use super::{api, apis, keys, tags};
-use crate::view::DAY;
 use crate::view::chart::Chart;
+use crate::view::{Column, DAY};
 
 /// Number of days of which usage is shown.
 const DAYS: i64 = 30;
 const UPDATE: &str = "apigateway UpdateUsagePlan PATCH /usageplans/{usagePlanId}";
 const TABS: [(&str, &str); 2] = [("Settings", ""), ("Keys and usage", "/usage")];
+
+/// The column with the quantity that a plan counts.
+pub(super) const COUNTS: Column<'_> =
+    Shown("Counts", "tags", |tags| html! { (Measure::of_tags(tags)) });
 
 const PLANS: Collection<'_> = Collection {
     noun: "usage plan",
@@ -25,6 +30,7 @@ const PLANS: Collection<'_> = Collection {
         Figure("Burst", "throttle/burstLimit"),
         Figure("Quota", "quota/limit"),
         Text("Period", "quota/period"),
+        COUNTS,
     ],
     advice: "No usage plans yet. Create one to give API keys access to stages, with rate limits \
         and quotas.",
@@ -44,7 +50,10 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
             .removing("/quota"),
         Number
             .of("quota/limit", "Requests per period")
-            .hint("The maximum number of requests per day, week or month for each key.")
+            .hint(
+                "The maximum number of requests per day, week or month for each key. If the plan \
+                 counts units, this is a number of units.",
+            )
             .required()
             .when("quota/period", "DAY|WEEK|MONTH"),
     ];
@@ -102,8 +111,10 @@ pub(super) async fn usage(visit: &Visit) -> Result<Page<'_>> {
         "limit": view::ROWS,
     });
     let found = visit.call("turnpike GetUsage GET /_turnpike/usage/{usagePlanId}", asked).await?;
-    let title = "Requests per day (keys listed below)".to_owned();
-    let series = vec![("Requests".to_owned(), vec![None; DAYS as usize])];
+    let measure = Measure::of_tags(&plan["tags"]);
+    let quantity = text::capitalized(measure.as_str());
+    let title = format!("{quantity} per day (keys listed below)");
+    let series = vec![(quantity, vec![None; DAYS as usize])];
     let mut chart = Chart { title, start, period: DAY, counts: true, series };
     let mut rows = Vec::new();
     for key in found.list("keys") {
@@ -138,17 +149,21 @@ pub(super) async fn usage(visit: &Visit) -> Result<Page<'_>> {
     let filters: [view::Filter<'_>; 1] = [("key", "Key ID", &[])];
     let advice = "No keys found. Add one to this plan.";
     page.paged(&filters, &columns, &rows, advice, found.str("position"));
-    key_forms(&mut page).await;
+    key_forms(&mut page, measure).await;
     Ok(page)
 }
 
-async fn key_forms(page: &mut Page<'_>) {
+async fn key_forms(page: &mut Page<'_>, measure: Measure) {
     let visit = page.visit;
     let of_key = |id, title, line: &str| {
         let operation = line.replace('~', "/usageplans/{usagePlanId}/keys/{keyId}");
         Form::new(id, title, &operation).with(json!({"keyId": visit.on()}))
     };
-    let left = Number.of("remaining", "Remaining requests in this period").required();
+    let label = match measure {
+        Measure::Requests => "Remaining requests in this period",
+        Measure::Units => "Remaining units in this period",
+    };
+    let left = Number.of("remaining", label).required();
     let quota = of_key("quota", "Set quota", "apigateway UpdateUsage PATCH ~/usage");
     page.offer(quota.fields(vec![left]));
     let remove = of_key("remove", "Remove from plan", "apigateway DeleteUsagePlanKey DELETE ~");

@@ -1,5 +1,6 @@
 //! The tags of API Gateway's resources.
 
+use turnpike_model::cost::COST_TAG;
 use turnpike_model::tags::{TAGS, Tag, TagHolder, TagValues, shown_value};
 
 use super::prelude::*;
@@ -37,6 +38,9 @@ pub(super) fn add(page: &mut Page<'_>, path: &str, holder: TagHolder, shown: &Va
     if settings_of(holder).next().is_some() {
         page.settings("Turnpike settings", settings(tagging.clone(), holder, &shown["tags"]));
     }
+    if matches!(holder, TagHolder::RestApi | TagHolder::HttpApi) {
+        costs(page, tagging.clone(), &shown["tags"]);
+    }
     let before = shown["tags"].clone();
     let form = tagging.form("tags", "Edit tags").fields(vec![Pairs.of("tags", "Tags")]);
     let form = form.editing(shown).plan(move |mut call| {
@@ -53,7 +57,34 @@ pub(super) fn add(page: &mut Page<'_>, path: &str, holder: TagHolder, shown: &Va
 }
 
 fn settings_of(holder: TagHolder) -> impl Iterator<Item = &'static Tag> {
-    TAGS.iter().filter(move |tag| tag.holders.contains(&holder) && tag.values != TagValues::Mark)
+    TAGS.iter().filter(move |tag| {
+        tag.holders.contains(&holder) && !matches!(tag.values, TagValues::Mark | TagValues::Cost)
+    })
+}
+
+/// Adds the costs of an API's routes, which are tags without the start of their names.
+fn costs(page: &mut Page<'_>, tagging: Tagging, tags: &Value) {
+    let of_route = |(name, cost): (&String, &Value)| {
+        Some((name.strip_prefix(COST_TAG)?.to_owned(), cost.clone()))
+    };
+    let before: Value = tags.entries("").into_iter().filter_map(of_route).collect();
+    let content =
+        view::pairs_or(&before, "No costs. In plans that count units, each request costs 1.");
+    let field = Pairs.of("costs", "Routes and their costs").hint(
+        "A route such as POST /reports, with a cost such as 25, header=x-rows or \
+         json=$.usage.total_tokens reserve=4000. Costs apply from the next deployment on.",
+    );
+    let form = tagging.form("costs", "Edit costs").fields(vec![field]);
+    let form = form.editing(&json!({"costs": before})).plan(move |mut call| {
+        let wanted = take(&mut call.input, "costs");
+        for (route, cost) in wanted.entries("") {
+            call.input["tags"][format!("{COST_TAG}{route}")] = cost.clone();
+        }
+        let gone = before.entries("").into_iter().filter(|(route, _)| wanted[route].is_null());
+        let gone = gone.map(|(route, _)| tagging.removal(&format!("{COST_TAG}{route}")));
+        Ok([call].into_iter().chain(gone).collect())
+    });
+    page.card("Costs", vec![form], content);
 }
 
 /// The form for Turnpike's own tags. A tag keeps the name that the resource has for it.

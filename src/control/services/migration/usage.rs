@@ -22,7 +22,7 @@ use turnpike_model::rest::usage::{Day, month};
 const MAX_DAYS: usize = 31;
 
 /// A key's days as GetUsage reports them: the used and the remaining requests.
-type Reported = Vec<(u32, i64)>;
+type Reported = Vec<(u64, i64)>;
 
 /// The usage that imports have added to a key's month, by day of the month.
 #[derive(Default, PartialEq, Serialize, Deserialize)]
@@ -74,15 +74,15 @@ fn days(quota: Option<&Quota>, first: Date, reported: &Reported) -> Vec<(Date, D
     let allowance = quota.map(|quota| quota.allowance(quota.period.window(first)));
     let mut left = allowance.map(|allowance| i64::try_from(allowance).unwrap_or(i64::MAX));
     let dates = std::iter::successors(Some(first), |date| date.next_day());
-    let day = |(date, &(used, remaining)): (Date, &(u32, i64))| {
+    let day = |(date, &(used, remaining)): (Date, &(u64, i64))| {
         let mut granted = 0;
         if let Some(left) = left.as_mut().filter(|_| remaining >= 0) {
-            *left = left.saturating_sub(used.into());
+            *left = left.saturating_sub_unsigned(used);
             if remaining != (*left).max(0) {
                 granted = remaining.saturating_sub(std::mem::replace(left, remaining));
             }
         }
-        (date, Day { used: used.into(), granted })
+        (date, Day { used, granted })
     };
     dates.zip(reported).map(day).collect()
 }

@@ -5,6 +5,7 @@ mod handler;
 
 use std::collections::HashMap;
 
+use turnpike_model::cost::{Cost, Costs};
 use turnpike_model::http::{self, Protocol, RouteKey};
 use turnpike_model::rest::{self, AuthorizationType, PathPart, Strings, Verb};
 
@@ -20,6 +21,7 @@ pub struct MethodGuard {
     authorizer: Option<String>,
     scopes: Vec<String>,
     needs_key: bool,
+    cost: Cost,
     /// The names of the models that bodies must match, by lowercase content type.
     models: Strings,
     handler: CalledHandler,
@@ -28,7 +30,7 @@ pub struct MethodGuard {
 impl MethodGuard {
     /// The guards of a REST API's methods, in the snapshot's order.
     pub fn of_methods(snapshot: &rest::Snapshot, variables: &Strings) -> Vec<Self> {
-        let mut all = Vec::new();
+        let (mut all, costs) = (Vec::new(), Costs::of(&snapshot.api));
         for rest::SnapshotResource { path, methods, .. } in &snapshot.resources {
             for method in methods {
                 let checks_body = snapshot.request_validators.iter().any(|validator| {
@@ -42,6 +44,7 @@ impl MethodGuard {
                     authorizer: method.authorizer_id.clone(),
                     scopes: method.authorization_scopes.clone(),
                     needs_key: method.api_key_required,
+                    cost: costs.get(method.verb, path).unwrap_or(Cost::DEFAULT).clone(),
                     models: by_lowercase(checks_body.then_some(&method.request_models)),
                     handler: method.integration.as_ref().map_or(CalledHandler::NONE, |it| {
                         CalledHandler::of_method(it, variables, is_greedy(path))
@@ -59,8 +62,10 @@ impl MethodGuard {
         }
         let integrations: HashMap<_, _> =
             snapshot.integrations.iter().map(|it| (&it.integration.id, &it.integration)).collect();
+        let costs = Costs::of(&snapshot.api);
         let guard = |route: &http::Route| {
-            let (verb, path) = match RouteKey::parse(&route.key)? {
+            let key = RouteKey::parse(&route.key)?;
+            let (verb, path) = match key {
                 RouteKey::Default => (Verb::Any, http::DEFAULT),
                 RouteKey::Path(verb, path) => (verb, path),
             };
@@ -72,6 +77,7 @@ impl MethodGuard {
                 authorizer: route.authorizer.as_ref().map(ToString::to_string),
                 scopes: route.authorization_scopes.clone(),
                 needs_key: route.api_key_required,
+                cost: costs.get(verb, key.as_method().1).unwrap_or(Cost::DEFAULT).clone(),
                 models: by_lowercase(route.request_models.as_ref()),
                 handler: CalledHandler::of_route(route, integration, variables, is_greedy(path)),
             })
@@ -97,7 +103,8 @@ impl MethodGuard {
         self.authorization != AuthorizationType::None || self.needs_key || !self.models.is_empty()
     }
 
-    /// Whether the method checks all that `other` checks: the caller, the API key and the body.
+    /// Whether the method checks all that `other` checks: the caller, the API key with the cost, and
+    /// the body.
     pub fn covers(&self, other: &Self) -> bool {
         // A token needs only one of a method's scopes.
         let has_scopes = other.scopes.is_empty()
@@ -108,8 +115,13 @@ impl MethodGuard {
                 && has_scopes);
         let model = |kind: &str| self.models.get(kind).or_else(|| self.models.get(http::DEFAULT));
         has_caller
-            && (self.needs_key || !other.needs_key)
+            && (!other.needs_key || self.needs_key && self.cost.covers(&other.cost))
             && other.models.iter().all(|(kind, name)| model(kind) == Some(name))
+    }
+
+    /// The advantage that a caller has in this method, if it does not cover `other`.
+    pub fn difference_from(&self, other: &Self) -> &'static str {
+        if self.cost.covers(&other.cost) { "other protection" } else { "another cost" }
     }
 
     /// Whether the method's requests could reach the handler of `other`.

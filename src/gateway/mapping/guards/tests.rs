@@ -22,6 +22,7 @@ fn guard(text: &str, needs_key: bool) -> MethodGuard {
     let integration = serde_json::from_value(integration).expect("an integration");
     let variables = Strings::from([("name".to_owned(), "f".to_owned())]);
     MethodGuard {
+        cost: Cost::DEFAULT.clone(),
         verb: Verb::parse(words[0]).expect("a verb"),
         path: words[1].to_owned(),
         authorization: AuthorizationType::None,

@@ -54,7 +54,8 @@ fn check_readings(
             let found = folded.bypassed(chosen, deployed.matching(&routed, verb), reading, verb);
             let mut found = found.into_iter().flatten();
             if let Some(other) = found.find(|it| Some(verb) != implied || own.leaves_head_to(it)) {
-                return Err(ambiguous(format!("{}, which has other protection", other.name())));
+                let (name, difference) = (other.name(), own.difference_from(other));
+                return Err(ambiguous(format!("{name}, which has {difference}")));
             }
         }
     }

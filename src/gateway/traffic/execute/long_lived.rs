@@ -58,6 +58,12 @@ pub(super) async fn run(
     // A complete upload is an ordinary request, whose outcome the caller has to learn.
     let upload =
         (!is_stream(&admitted, outcome)).then(|| observe_end(&mut admitted.0.request.body));
+    let is_call = outcome.context().grpc.is_some();
+    if let Some(meter) = outcome.meter.as_mut().filter(|_| !is_call)
+        && matches!(admitted.0.request.body, Body::Stream { .. })
+    {
+        meter.upload = upload.clone().or_else(|| Some(observe_end(&mut admitted.0.request.body)));
+    }
     let is_complete = || upload.as_deref().is_some_and(Cell::get);
     let result = {
         let mut work = pin!(phases(admitted, outcome));

@@ -38,6 +38,7 @@ mod grpc;
 mod headers;
 mod long_lived;
 mod memory;
+mod metering;
 mod mirror;
 mod monitoring;
 mod offload;
@@ -66,6 +67,7 @@ use crate::usage::KeyCache;
 use access::{api_key, quota, throttle, token_holder};
 use backends::Backends;
 use cache::Found;
+use metering::AbandonedBodies;
 use monitoring::access_log::Ending;
 use monitoring::trial;
 use state::{Admitted, Located, Outcome, Watchlist};
@@ -103,6 +105,7 @@ pub struct Execute {
     backends: Backends,
     owner: Local<Owner>,
     monitor: Rc<Monitor>,
+    abandoned: AbandonedBodies,
     keys: Rc<KeyCache>,
     signers: CallerCache,
     watchlist: Rc<Watchlist>,
@@ -122,7 +125,8 @@ impl Execute {
         let (backends, monitor) = (Backends::new(reach, clock, limits), Rc::new(monitor));
         let (keys, signers) = (Rc::new(callers.keys), callers.signers);
         let watchlist = Watchlist::new(Rc::clone(&keys));
-        Self { directory, backends, owner: Local::of(&owner), monitor, keys, signers, watchlist }
+        let (owner, abandoned) = (Local::of(&owner), AbandonedBodies::default());
+        Self { directory, backends, owner, monitor, abandoned, keys, signers, watchlist }
     }
 
     /// A task that closes this worker's idle connections to backends when they are no longer usable.
@@ -175,8 +179,20 @@ impl Execute {
             Ok(reply @ Reply { body: Body::Stream { .. }, .. }) => {
                 self.finish_later(reply, outcome)
             }
+            result if outcome.meter.is_some() => {
+                Box::pin(self.finish_metered(result, &mut outcome)).await
+            }
             result => self.finish(result, &mut outcome),
         }
+    }
+
+    /// Like [`Execute::finish`], but lets the requests of one turn share a write to the journal.
+    async fn finish_metered(&self, result: Result<Reply, Refusal>, outcome: &mut Outcome) -> Reply {
+        let reply = self.finish(result, outcome);
+        if let Some(reservation) = outcome.meter.take().and_then(|meter| meter.reservation) {
+            reservation.journaled().await;
+        }
+        reply
     }
 
     /// Puts a request on the watchlist, unless it is there already.
@@ -207,7 +223,8 @@ impl Execute {
     /// Finishes a request when its streamed response has ended.
     fn finish_later(&self, mut reply: Reply, mut outcome: Outcome) -> Reply {
         mark(&mut reply, &outcome);
-        recording::record_later(&self.monitor, self.watch(&mut outcome), outcome, &mut reply);
+        let watch = self.watch(&mut outcome);
+        recording::record_later(&self.monitor, &self.abandoned, watch, outcome, &mut reply);
         reply
     }
 
@@ -244,6 +261,9 @@ impl Execute {
                 (gateway_response::render(&refusal, outcome.context()), Some(refusal))
             }
         };
+        if outcome.meter.is_some() {
+            recording::charge_whole(&self.monitor, outcome, reply.status, refusal.as_ref());
+        }
         mark(&mut reply, outcome);
         let mut status = reply.status;
         match &refusal {
@@ -365,7 +385,10 @@ async fn perform(
     };
     let prepared = integration_request::prepare(accepted, backends, outcome).await?;
     let answered = integration::call(prepared, backends, outcome).await?;
-    let mapped = integration_response::map(answered, backends, outcome).await?;
+    let mut mapped = integration_response::map(answered, backends, outcome).await?;
+    if outcome.meter.as_ref().is_some_and(|meter| meter.statement.is_none()) {
+        Box::pin(metering::read(mapped.status, &mapped.headers, &mut mapped.body, outcome)).await;
+    }
     let mut reply = method_response::finish(mapped, outcome);
     if let Some(ticket) = ticket {
         cache::keep(&mut reply, ticket, outcome).await?;

@@ -12,13 +12,14 @@ use http::StatusCode;
 use tokio::time::{Instant, Sleep, sleep_until};
 
 use super::failures::broken;
+use super::metering::{self, AbandonedBodies};
 use super::monitoring::access_log::Ending;
 use super::monitoring::monitor::Monitor;
 use super::monitoring::{diagnosis, samples, trial};
-use super::state::{Cutoff, Outcome, Watch};
+use super::state::{Cutoff, Delivery, Outcome, Watch};
 use super::{grpc, long_lived, transparent};
 use crate::message::Refusal;
-use turnpike_http::{Body, BodyError, Reply, observe_lengths};
+use turnpike_http::{Body, BodyError, Reply, observe_lengths, server};
 
 /// A stream that still delivers data after this time counts for a rollout, because it may never end.
 const LONG_STREAM: Duration = Duration::from_secs(30);
@@ -36,9 +37,31 @@ pub(super) fn record(monitor: &Monitor, outcome: &mut Outcome, ending: &Ending<'
     monitor.end(outcome, ending, ending.status);
 }
 
+/// Charges a request whose response is whole, or is a rejection.
+#[inline(never)]
+pub(super) fn charge_whole(
+    monitor: &Monitor,
+    outcome: &mut Outcome,
+    status: StatusCode,
+    refusal: Option<&Refusal>,
+) {
+    let counted = outcome.context().grpc.as_ref().and_then(|call| call.counts_as());
+    let delivery = metering::delivery(counted.unwrap_or(status), refusal);
+    metering::charge(delivery, monitor.explain.missing_costs(), outcome);
+}
+
+/// Charges a request whose response is streamed, and writes the charge to the journal.
+fn charge_streamed(monitor: &Monitor, outcome: &mut Outcome, delivery: Delivery) {
+    if outcome.meter.is_some() {
+        metering::charge(delivery, monitor.explain.missing_costs(), outcome);
+        outcome.meter.iter_mut().for_each(|meter| meter.reservation = None);
+    }
+}
+
 /// Records the outcome when the reply's body has ended, has failed or is dropped.
 pub(super) fn record_later(
     monitor: &Rc<Monitor>,
+    abandoned: &AbandonedBodies,
     watch: Watch,
     mut outcome: Outcome,
     reply: &mut Reply,
@@ -48,11 +71,13 @@ pub(super) fn record_later(
     let is_measured =
         outcome.context().compared.is_some() && outcome.context().forwarded_grpc().is_some();
     let long = is_measured.then(|| Box::pin(sleep_until(outcome.started + LONG_STREAM)));
+    let is_charged = outcome.meter.as_ref().is_some_and(|meter| meter.reservation.is_some());
+    let abandoned = is_charged.then(|| abandoned.clone());
     let (monitor, outcome) = (Rc::clone(monitor), Some(outcome));
     let status = reply.status;
     let bytes = observe_lengths(bytes, |bytes| {
         watch.body().replace(Some(bytes));
-        Box::pin(Recorded { watch, monitor, outcome, status, length, sent: 0, long })
+        Box::pin(Recorded { watch, monitor, abandoned, outcome, status, length, sent: 0, long })
     });
     reply.body = Body::Stream { length, bytes };
 }
@@ -61,6 +86,8 @@ struct Recorded {
     /// Holds the body.
     watch: Watch,
     monitor: Rc<Monitor>,
+    /// Set if the request has yet to be charged.
+    abandoned: Option<AbandonedBodies>,
     outcome: Option<Outcome>,
     status: StatusCode,
     length: Option<u64>,
@@ -89,14 +116,16 @@ impl Recorded {
         let has_status = outcome.context().forwarded_grpc().is_some();
         trial::observe_unfinished(outcome);
         self.length = None;
+        let delivery =
+            if cutoff == Cutoff::Deletion { Delivery::Broken } else { Delivery::Interrupted };
         // A stream that has lasted for its whole lifetime has not failed.
-        self.end(Some(refusal).filter(|_| cutoff != Cutoff::Lifetime));
+        self.end(Some(refusal).filter(|_| cutoff != Cutoff::Lifetime), delivery);
         (!has_status).then(|| BodyError::Broken(cutoff.message().to_owned()))
     }
 
     /// A response that has failed counts with the status that the failure has before a response
     /// begins.
-    fn end(&mut self, refusal: Option<Refusal>) {
+    fn end(&mut self, refusal: Option<Refusal>, delivery: Delivery) {
         let Some(mut outcome) = self.outcome.take() else { return };
         let refusal = refusal.map(|it| match transparent::exceeded_limit(&it, outcome.context()) {
             Some(limit) => transparent::naming(it, &limit),
@@ -107,7 +136,32 @@ impl Recorded {
             Some(refusal) => (refusal.status, Some(self.sent)),
             None => (grpc::counted(self.status, &mut outcome), self.length.or(Some(self.sent))),
         };
+        let has_failed = refusal.is_none() && metering::delivery(status, None) == Delivery::Failed;
+        let delivery = if has_failed { Delivery::Failed } else { delivery };
+        charge_streamed(&self.monitor, &mut outcome, delivery);
         record(&self.monitor, &mut outcome, &Ending { status, length, refusal: refusal.as_ref() });
+    }
+
+    /// Notes a piece for a request that has yet to be charged.
+    fn meter_piece(&mut self) {
+        let Some(outcome) = &mut self.outcome else { return };
+        if outcome.meter.as_mut().is_some_and(|it| metering::note_piece(it, self.watch.second())) {
+            charge_streamed(&self.monitor, outcome, metering::delivery(self.status, None));
+            self.abandoned = None;
+        }
+    }
+
+    /// Has the rest of the body read for its cost, if the caller has left before that has passed.
+    fn read_rest(&mut self, abandoned: &AbandonedBodies) {
+        let is_reading = |it: &mut Outcome| it.meter.as_ref().is_some_and(|it| it.is_reading());
+        let Some(body) = self.watch.body().take() else { return };
+        let Some(outcome) = self.outcome.take_if(is_reading) else { return };
+        let (monitor, status) = (Rc::clone(&self.monitor), self.status);
+        let length = self.length.or(Some(self.sent));
+        abandoned.finish(body, outcome, move |mut outcome, delivery| {
+            charge_streamed(&monitor, &mut outcome, delivery);
+            record(&monitor, &mut outcome, &Ending { status, length, refusal: None });
+        });
     }
 }
 
@@ -122,6 +176,11 @@ impl Stream for Recorded {
         if let Poll::Ready(cutoff) = this.watch.poll(task) {
             return Poll::Ready(this.cut_off(cutoff).map(Err));
         }
+        if this.abandoned.is_some()
+            && let Some(meter) = this.outcome.as_mut().and_then(|it| it.meter.as_mut())
+        {
+            metering::note_demand(meter, this.watch.second());
+        }
         let next = match &mut *this.watch.body().borrow_mut() {
             Some(bytes) => ready!(bytes.as_mut().poll_next(task)),
             None => None,
@@ -134,21 +193,25 @@ impl Stream for Recorded {
                     outcome.note(|details| details.first_content = Some(Instant::now()));
                 }
                 this.sent += piece.len() as u64;
+                if this.abandoned.is_some() {
+                    this.meter_piece();
+                }
                 if Some(this.sent) == this.length {
-                    this.end(None);
+                    this.end(None, Delivery::Delivered);
                 }
                 this.measure_if_long();
             }
             Some(Err(error)) => {
                 let has_status =
                     this.outcome.as_ref().is_some_and(|it| it.context().grpc_code().is_some());
-                this.end(Some(broken(error.clone())));
+                let delivery = this.outcome.as_ref().map(|it| metering::delivery_after(error, it));
+                this.end(Some(broken(error.clone())), delivery.unwrap_or(Delivery::Broken));
                 // A gRPC call reports its failure in the trailers.
                 if has_status {
                     return Poll::Ready(None);
                 }
             }
-            None => this.end(None),
+            None => this.end(None, Delivery::Delivered),
         }
         Poll::Ready(next)
     }
@@ -164,6 +227,14 @@ impl Drop for Recorded {
             .iter()
             .filter_map(|it| it.context().forwarded_grpc())
             .for_each(|it| it.cancel());
-        self.end(None);
+        let delivery = match self.abandoned.take().filter(|_| self.outcome.is_some()) {
+            Some(_) if server::has_stopped() => Delivery::Broken,
+            Some(abandoned) => {
+                self.read_rest(&abandoned);
+                Delivery::Interrupted
+            }
+            None => Delivery::Interrupted,
+        };
+        self.end(None, delivery);
     }
 }

@@ -14,6 +14,7 @@ use tokio::time::Instant;
 use super::coalescing_cache::{CoalescingCache, Key, Weighed, cache_key};
 use super::throttle::{MethodSettings, setting};
 use turnpike_http::Headers;
+use turnpike_mapping::cost_scanner::ReportedCost;
 use turnpike_mapping::parameters::Source;
 use turnpike_model::http::ResponseCache;
 use turnpike_model::rest::{Method, Stage, Strings, TransferMode, UnauthorizedCacheControl, Verb};
@@ -45,6 +46,18 @@ pub struct CachedResponse {
     pub variant: Variant,
     /// When the response was stored.
     pub stored: Instant,
+    /// The backend's statement of the cost, if the route had a reported cost. Each hit costs the same.
+    pub(crate) cost: Option<CostStatement>,
+}
+
+/// The evidence about a request's cost in its backend's response.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(crate) struct CostStatement {
+    /// Whether the backend has failed or was overloaded.
+    pub(crate) has_failed: bool,
+    /// Whether the response is a success with content, which has to report its cost.
+    pub(crate) must_report: bool,
+    pub(crate) reported: ReportedCost,
 }
 
 /// The values outside the cache key that selected a response.

@@ -35,9 +35,11 @@ use std::collections::HashMap;
 
 pub use actor::Observed;
 pub use bucket::Bucket;
+pub(crate) use cache::CostStatement;
 pub use cache::{CachePolicy, CachedResponse, MAX_CACHED_BODY, Variant};
 pub use canary::{Side, Split};
 pub use coalescing_cache::{CoalescingCache, Lookup, Reservation, Weighed, cache_key};
+pub(crate) use compiled::CompiledCost;
 pub use compiled::{
     BinaryTypes, BodyModel, CONNECT, Chosen, CompiledAuthorizer, CompiledAws, CompiledCall,
     CompiledCanary, CompiledCors, CompiledGatewayResponse, CompiledHttp, CompiledIntegration,

@@ -1,6 +1,7 @@
 //! What a usage plan allows each of its keys.
 
 use serde::{Deserialize, Serialize};
+use turnpike_model::cost::Measure;
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::rest::{Throttle, UsagePlan, Verb};
 use turnpike_model::tags::{AVAILABILITY_TAG, PREFER_SERVING, Tagged};
@@ -9,6 +10,7 @@ use turnpike_observe::plan_metrics::PlanMetrics;
 /// A plan's limits, shared by all of its keys that are in use.
 pub(crate) struct Limits {
     pub(crate) plan: UsagePlan,
+    pub(crate) measure: Measure,
     pub(crate) metrics: PlanMetrics,
 }
 
@@ -23,7 +25,7 @@ pub(crate) struct Rate {
 
 impl Limits {
     pub(crate) fn new(plan: UsagePlan) -> Self {
-        Self { metrics: PlanMetrics::new(plan.id.as_str()), plan }
+        Self { measure: plan.measure(), metrics: PlanMetrics::new(plan.id.as_str()), plan }
     }
 
     /// The rate of each key, over all stages.

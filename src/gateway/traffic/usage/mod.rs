@@ -25,6 +25,7 @@ pub(crate) use allowance::Allowance;
 pub use key_cache::KeyCache;
 pub(crate) use keys::enrollment::{Holder, NotEnrolled};
 pub use keys::key_access::KeyAccess;
+pub(crate) use keys::key_access::Reservation;
 pub use quota::ledger::Denied;
 pub use rates::key_rates::Exceeded;
 pub use rates::local_tokens::Shortage;

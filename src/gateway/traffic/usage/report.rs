@@ -58,7 +58,8 @@ pub(crate) struct Line {
 
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Need {
-    /// The sum of the amounts of the waiting requests, and the smallest of them.
+    /// The sum of the amounts of the waiting requests, and the smallest of them. While requests
+    /// wait, both include the open reserves.
     pub(crate) wanted: u64,
     pub(crate) least: u64,
     /// If the node gives up its claim: the most that it will admit until it sees the receipt.

@@ -97,6 +97,9 @@ impl Outbox {
         });
         // Receivers that were written for 0.3.0 read these members of every event.
         data["plan"] = json!({"id": plan.map(|it| &it.id), "name": plan.map(|it| &it.name)});
+        if let Some(measure) = plan.and_then(|plan| plan.measure().unless_default()) {
+            data["plan"]["counts"] = measure.into();
+        }
         NEXT_TIME.fetch_max(self.clock.since_epoch().as_micros() as u64, Ordering::Relaxed);
         let micros = NEXT_TIME.fetch_add(1, Ordering::Relaxed);
         let created = self.clock.seconds();

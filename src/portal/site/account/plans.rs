@@ -205,10 +205,10 @@ fn quota(plan: &UsagePlan) -> Markup {
     html! {
         @if let Some(quota) = plan.quota {
             strong { (number(quota.limit)) }
-            @if quota.limit == 1 { " request" } @else { " requests" }
+            " " @if quota.limit == 1 { (plan.measure().noun()) } @else { (plan.measure()) }
             " per " (quota.period.as_str().to_lowercase())
         } @else {
-            strong { "Unlimited" } " requests"
+            strong { "Unlimited" } " " (plan.measure())
         }
     }
 }

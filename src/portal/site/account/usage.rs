@@ -8,6 +8,7 @@ use crate::failure::Result;
 use crate::paths;
 use crate::session::Reader;
 use crate::visit::Visit;
+use turnpike_model::cost::Measure;
 use turnpike_model::portal::TryIt;
 use turnpike_model::portal_site::PublishedEndpoint;
 use turnpike_model::rest::{UsagePlan, Verb};
@@ -52,8 +53,8 @@ fn card(visit: &Visit<'_>, subscription: &Subscription, usage: Option<&Usage>) -
             .titled { h2 { (plan.name) } (plans::state(subscription.status)) }
             @if let Some(explanation) = explanation { p .muted { (explanation) } }
             @if let Some(usage) = usage {
-                (figures(usage, visit.clock.seconds()))
-                (chart::by_day(&usage.days))
+                (figures(usage, plan.measure(), visit.clock.seconds()))
+                (chart::by_day(&usage.days, plan.measure()))
             }
             .actions {
                 @if usage.is_some() {
@@ -68,11 +69,12 @@ fn card(visit: &Visit<'_>, subscription: &Subscription, usage: Option<&Usage>) -
     }
 }
 
-fn figures(usage: &Usage, now: i64) -> Markup {
+fn figures(usage: &Usage, measure: Measure, now: i64) -> Markup {
+    let used = if measure == Measure::Units { "Units used" } else { "Used" };
     html! {
         dl .figures {
             div {
-                dt { @if usage.limit.is_some() { "Used" } @else { "Used this month" } }
+                dt { (used) @if usage.limit.is_none() { " this month" } }
                 dd { (number(usage.used)) }
             }
             div { dt { "Remaining" } dd { (usage.remaining.map_or("Unlimited".into(), number)) } }
@@ -92,15 +94,15 @@ fn figures(usage: &Usage, now: i64) -> Markup {
         }
         @if usage.withheld > 0 {
             p .notice {
-                "A server failure withholds " (view::counted(usage.withheld, "request"))
-                " of the remaining quota. Withheld requests are unavailable, and do not count as used."
+                "A server failure withholds " (view::counted(usage.withheld, measure.noun()))
+                " of the remaining quota. Withheld " (measure) " are unavailable, and do not count as used."
             }
         }
         @if usage.incomplete.is_some() {
             p .muted { "Some requests may be missing, because a server has not reported them." }
         }
         @if usage.carried > 0 {
-            p .muted { "This includes " (view::counted(usage.carried, "request")) " in earlier plans." }
+            p .muted { "This includes " (view::counted(usage.carried, measure.noun())) " in earlier plans." }
         }
     }
 }

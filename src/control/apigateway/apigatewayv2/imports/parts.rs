@@ -38,9 +38,8 @@ impl Target<'_> {
         // An export from AWS has the system tags of the stack that created its API.
         made.api.tags.extend(system_tags::split(&described.tags).1);
         // The document's parts may need the features that its tags enable.
-        let names =
-            described.tags.keys().filter_map(|key| Tag::named(key).filter(|it| it.name == key));
-        names.for_each(|tag| made.api.active_tags.insert(tag.name));
+        let is_current = |key: &&String| Tag::named(key).is_some_and(|tag| tag.has_name(key));
+        described.tags.keys().filter(is_current).for_each(|key| made.api.active_tags.insert(key));
         let settings = Target { body: &input(&described.api), ..*self }.apply_to_api(&mut made.api);
         if let Err(error) = settings {
             report.refuse("Unable to configure the API", error);

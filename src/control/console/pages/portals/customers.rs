@@ -2,6 +2,7 @@
 
 use super::{NAME, admin, open, plan_field, read};
 use crate::pages::prelude::*;
+use crate::selling::has_units;
 use crate::selling::{add_label, usage_csv};
 
 const CUSTOMER: &str = "/portals/{portalId}/customers/{customerId}";
@@ -184,6 +185,9 @@ async fn subscriptions(page: &mut Page<'_>, customer: &Value) {
     ];
     if active.iter().any(|it| it.number("usage/withheld") > 0.0) {
         columns.insert(3, Figure("Of which withheld", "usage/withheld"));
+    }
+    if has_units(&active) {
+        columns.insert(1, Text("Counts", "counts"));
     }
     page.parts.extend(active.iter().find_map(|it| view::incomplete(&it["usage"])));
     page.table("Subscriptions", Vec::new(), &columns, &active, "No active subscriptions.");

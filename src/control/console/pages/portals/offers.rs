@@ -3,6 +3,7 @@
 use super::{admin, open, plan_field, read};
 use crate::form::warnings::Cautious;
 use crate::pages::prelude::*;
+use crate::selling::has_units;
 
 const OFFER: Cautious = Cautious {
     name: "PutOffer",
@@ -17,7 +18,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let Some(offers) = read(&mut page, "GetOffers GET ~/offers", Value::Null).await? else {
         return Ok(page);
     };
-    let columns = [
+    let mut columns = vec![
         Link("Usage plan", "planName", "/plans/{planId}"),
         Text("Price", "price"),
         Text("Checkout URL", "checkoutUrl"),
@@ -27,6 +28,9 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page<'_>> {
         Text("Requires approval", "requiresApproval"),
         Act("Withdraw", "planId", "withdraw"),
     ];
+    if has_units(offers.list("offers")) {
+        columns.insert(4, Text("Counts", "counts"));
+    }
     let advice = "No offers. Offer a usage plan so that customers can subscribe to it.";
     page.plain(view::table(visit, &columns, offers.list("offers"), advice));
     let withdraw = admin("DeleteOffer DELETE ~/offers/{planId} | withdraw {portalId} {planId}");

@@ -1,5 +1,5 @@
 //! Counts a request in the quota of its API key. This is the last check, so that refused requests
-//! are not counted.
+//! are not counted. In a plan that counts units, the request only reserves its route's cost.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -7,9 +7,12 @@ use std::sync::Arc;
 use http::StatusCode;
 
 use super::api_key::forbidden;
+use crate::execute::metering;
 use crate::execute::state::{Admitted, Keyed, Outcome};
 use crate::message::{Details, Refusal};
+use crate::stage::CompiledMethod;
 use crate::usage::{Denied, KeyAccess, KeyCache};
+use turnpike_model::cost::{Cost, Measure};
 use turnpike_model::rest::GatewayResponseType;
 use turnpike_observe::execution_log::AccessLine;
 
@@ -27,9 +30,13 @@ pub(crate) async fn spend(
         succeeded(&admitted, "", outcome);
         return Ok(admitted);
     };
-    let (stage, mut moves) = (&admitted.0.stage, 0);
+    let (stage, method, mut moves) = (&admitted.0.stage, &admitted.0.method, 0);
     let spent = loop {
-        let spent = key.spend().await;
+        let spent = if key.measure() == Measure::Units || method.cost.is_some() {
+            Box::pin(meter(&key, method, outcome)).await
+        } else {
+            key.spend().await
+        };
         // The key may have moved to another plan of the stage while the request waited.
         let has_left = spent == Err(Denied::Gone) && moves < MAX_MOVES;
         match has_left.then(|| keys.access(key.value(), &stage.api, &stage.name)) {
@@ -41,6 +48,21 @@ pub(crate) async fn spend(
     conclude(spent, &key, outcome)?;
     succeeded(&admitted, key.value(), outcome);
     Ok(admitted)
+}
+
+/// Takes a request's share of the quota, if its plan counts units or its route has a cost.
+async fn meter(
+    key: &Arc<KeyAccess>,
+    method: &CompiledMethod,
+    outcome: &mut Outcome,
+) -> Result<(), Denied> {
+    // The handshakes and messages of WebSocket APIs have no costs, and count as one unit each.
+    if key.measure() == Measure::Requests || outcome.context().kind.is_websocket() {
+        return key.spend().await.map(|()| metering::begin(method, None, outcome));
+    }
+    let cost = method.cost.as_ref().map_or(Cost::DEFAULT, |compiled| &compiled.cost);
+    metering::begin(method, Some(key.reserve(cost.reserve()).await?), outcome);
+    Ok(())
 }
 
 /// Counts a request or message in a key's quota.
@@ -56,7 +78,9 @@ fn conclude(
 ) -> Result<(), Refusal> {
     match spent {
         Ok(()) => {
-            outcome.decided("quota", |_| "counted".to_owned());
+            let is_reserved = outcome.meter.as_ref().is_some_and(|it| it.reservation.is_some());
+            outcome
+                .decided("quota", |_| if is_reserved { "reserved" } else { "counted" }.to_owned());
             Ok(())
         }
         Err(Denied::Quota) => Err(Refusal::from(Details {
@@ -65,12 +89,20 @@ fn conclude(
             error_type: "LimitExceededException",
             message: Cow::Borrowed("Limit Exceeded"),
             reason: Cow::Owned(format!(
-                "the quota of API key {} in usage plan {} is exhausted",
+                "the quota of API key {} in usage plan {} {}",
                 key.id(),
-                key.plan()
+                key.plan(),
+                match key.measure() {
+                    Measure::Requests => "is exhausted",
+                    Measure::Units => "has too few units left for the route's cost or reserve",
+                }
             )),
             validation: None,
         })),
+        Err(Denied::Reserved) => Err(Refusal::throttled(format!(
+            "requests in flight have reserved the rest of the quota of API key {}",
+            key.id()
+        ))),
         Err(Denied::Gone) => {
             Err(forbidden("the API key has just left its usage plan, or the plan was deleted"))
         }

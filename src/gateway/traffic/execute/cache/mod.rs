@@ -99,7 +99,7 @@ pub(super) async fn look(accepted: Accepted, outcome: &mut Outcome) -> Result<Fo
             policy.hits.increment(1);
             outcome.was_cached = Some(true);
             outcome.decided("cache", |_| "hit: the endpoint was not called".to_owned());
-            Ok(Found::Answer(reply_of(&entry, outcome.context())))
+            Ok(Found::Answer(reply_of(&entry, outcome)))
         }
         Err(ticket) => {
             policy.misses.increment(1);
@@ -157,9 +157,12 @@ async fn find(
     Ok(entry)
 }
 
-fn reply_of(entry: &CachedResponse, context: &Context) -> Reply {
+fn reply_of(entry: &CachedResponse, outcome: &mut Outcome) -> Reply {
+    if let Some(meter) = &mut outcome.meter {
+        (meter.statement, meter.body) = (Some(entry.cost.unwrap_or_default()), None);
+    }
     let mut headers = entry.headers.clone();
-    if context.behavior().has(Difference::CacheDirectives) {
+    if outcome.context().behavior().has(Difference::CacheDirectives) {
         let age = storage::age(&headers).saturating_add(entry.stored.elapsed()).as_secs();
         headers.set(Name::parsed(b"Age"), FieldValue::trusted(itoa::Buffer::new().format(age)));
     }
@@ -181,12 +184,13 @@ fn in_rollout(key: Arc<str>, context: &Context) -> (Arc<str>, bool) {
 /// the rollout, and the caller gets the cached response.
 #[inline(never)]
 pub(super) fn fall_back(result: &mut Result<Reply, Refusal>, outcome: &mut Outcome) {
-    let Some(entry) = outcome.context().compared.as_ref().and_then(|it| it.bypassed.get()) else {
+    let Some(entry) = outcome.context().compared.as_ref().and_then(|it| it.bypassed.get().cloned())
+    else {
         return;
     };
     let status = result.as_ref().map_or_else(|refusal| refusal.status, |reply| reply.status);
     if status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS {
-        let cached = reply_of(entry, outcome.context());
+        let cached = reply_of(&entry, outcome);
         let context = outcome.context();
         if let Some((compared, (trial, Side::Base))) =
             context.compared.as_ref().zip(trial::measuring(context))
@@ -261,8 +265,10 @@ pub(super) async fn keep(
     };
     let mut headers = reply.headers.clone();
     headers.remove("set-cookie");
-    let stored = Instant::now();
-    let entry = Arc::new(CachedResponse { status: reply.status, headers, body, variant, stored });
+    let (status, stored) = (reply.status, Instant::now());
+    let meter = outcome.meter.as_ref().filter(|meter| meter.cost().source().is_some());
+    let cost = meter.and_then(|meter| meter.statement());
+    let entry = Arc::new(CachedResponse { status, headers, body, variant, stored, cost });
     if let Some(preferred) = ticket.preferred.filter(|_| !entry.variant.is_conditional) {
         preferred.insert(Arc::clone(&entry), ttl);
     }

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use http::{Method, StatusCode};
 
+use crate::execute::metering;
 use crate::execute::state::{Context, Outcome};
 use crate::execute::transform::sources::Sources;
 use crate::stage::{CachePolicy, CachedResponse, CompiledIntegration, Variant, cache_key};
@@ -57,10 +58,13 @@ fn values(sources: &[Source], context: &Context) -> impl Iterator<Item = String>
     })
 }
 
-/// Whether a request has the values that selected a cached response.
+/// Whether a request has the values that selected a cached response. A response from before its route
+/// had a reported cost fits no request.
 pub(super) fn fits(entry: &CachedResponse, context: &Context) -> bool {
     let Variant { sources, values: stored, .. } = &entry.variant;
-    values(sources, context).zip(stored).all(|(value, stored)| value == *stored)
+    let needs_cost = context.method().is_some_and(metering::is_cached_with_cost);
+    (entry.cost.is_some() || !needs_cost)
+        && values(sources, context).zip(stored).all(|(value, stored)| value == *stored)
 }
 
 /// The key for a request that `first`, the response under its ordinary key, does not fit.

@@ -15,6 +15,7 @@ use tokio::time::Instant;
 use super::Backends;
 use super::failures::{broken, refused};
 use super::integration_response::streamed_answer;
+use super::metering;
 use super::monitoring::explain::SHOWN;
 use super::monitoring::log_lines;
 use super::state::{Answer, Answered, Call, Mapped, Outcome, Prepared, Routed};
@@ -90,6 +91,9 @@ async fn receive(
     } else if outcome.is_test() {
         let reading = backends.response_body(answer.body.take(), outcome.context().head());
         answer.body = Body::Whole(reading.await?);
+    }
+    if outcome.meter.is_some() {
+        Box::pin(metering::read(answer.status, &answer.headers, &mut answer.body, outcome)).await;
     }
     log_lines::answer(outcome, answer, took);
     outcome.decided("integration", |_| {

@@ -16,6 +16,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use super::Backends;
+use super::metering;
 use super::monitoring::{log_lines, tracer};
 use super::offload;
 use super::state::{Accepted, Call, Context, Outcome, Overrides, Prepared, Routed};
@@ -125,6 +126,9 @@ fn complete(call: &mut Call, routed: &Routed, outcome: &mut Outcome) -> Result<(
         }
     }
     if let Call::Http(call) = call {
+        if let Some(cost) = &routed.method.cost {
+            metering::ask_for_plain_body(cost, &mut call.headers);
+        }
         log_lines::call(outcome, call);
     }
     outcome.decided("integration request", |_| described(call));

@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use super::proxy_answer::{Malformed, ProxyAnswer};
 use crate::execute::Backends;
+use crate::execute::metering;
 use crate::execute::monitoring::access_log;
 use crate::execute::offload;
 use crate::execute::state::{Answer, Author, Context, Mapped, Outcome};
@@ -49,6 +50,9 @@ pub(super) async fn map(
         _ => return Err(Malformed.into()),
     };
     let mut mapped = Mapped { status, headers, body, author, is_bytes: false };
+    if outcome.meter.as_ref().is_some_and(|meter| meter.statement.is_none()) {
+        Box::pin(metering::read(status, &mapped.headers, &mut mapped.body, outcome)).await;
+    }
     let mut all = target.responses.iter();
     if let Some((_, mappings)) = all.find(|(known, _)| known.is_none_or(|known| known == status)) {
         let names = outcome.context().method().map(|it| it.response_variables.clone());

@@ -18,6 +18,7 @@ use turnpike_model::id::{ApiId, StageName};
 use turnpike_observe::clock::Clock;
 use turnpike_observe::execution_log::ExecutionLog;
 use turnpike_observe::failures::{FailureLog, RecentFailures};
+use turnpike_observe::missing_costs::MissingCosts;
 use turnpike_observe::request_traces::{RefusalTrace, RequestTrace, RequestTraces};
 
 /// The header with the token by which a caller asks for a request trace.
@@ -34,6 +35,7 @@ pub struct Explain {
     traces: RequestTraces,
     failures: RecentFailures,
     failure_log: FailureLog,
+    missing_costs: MissingCosts,
     keys: TokenKeys,
     clock: Clock,
 }
@@ -46,13 +48,18 @@ fn purpose(api: &ApiId, stage: &StageName) -> String {
 impl Explain {
     /// Stores traces in `traces`; tokens are made with `keys`.
     pub fn new(traces: RequestTraces, keys: TokenKeys, clock: Clock) -> Self {
-        let (failures, failure_log) = Default::default();
-        Self { traces, failures, failure_log, keys, clock }
+        let (failures, failure_log, missing_costs) = Default::default();
+        Self { traces, failures, failure_log, missing_costs, keys, clock }
     }
 
     /// The recent failures on this node, which are recorded whether or not they are traced.
     pub fn failures(&self) -> &RecentFailures {
         &self.failures
+    }
+
+    /// The routes whose backends have recently responded without a valid cost on this node.
+    pub fn missing_costs(&self) -> &MissingCosts {
+        &self.missing_costs
     }
 
     /// The log of failing integrations. Its owner must flush it periodically.

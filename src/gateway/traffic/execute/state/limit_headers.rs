@@ -5,6 +5,7 @@ use std::fmt::Write;
 use super::context::Context;
 use crate::usage::{Allowance, KeyAccess};
 use turnpike_http::{Headers, Name};
+use turnpike_model::cost::Measure;
 use turnpike_model::rest::GatewayResponseType;
 
 /// The largest integer that a structured field can hold (RFC 9651, 3.3.1).
@@ -27,7 +28,10 @@ pub(super) fn set(
         context.method().and_then(|method| key.rate_allowance(&method.resource_path, method.verb));
     let wait = match (rejection, &mut quota) {
         (Some(GatewayResponseType::QuotaExceeded), Some(quota)) => {
-            quota.remaining = 0;
+            // A remainder of units may still cover a cheaper route.
+            if key.measure() == Measure::Requests {
+                quota.remaining = 0;
+            }
             Some(quota.wait)
         }
         // If the key's bucket has tokens, the stage's throttle or a quota timeout was the cause.
@@ -44,7 +48,9 @@ pub(super) fn set(
         let Some(Allowance { limit, window, remaining, wait }) = allowance else { continue };
         let [q, w, r, t] = [limit, window, remaining, wait].map(|it| it.min(MAX_INTEGER));
         let separator = if policies.is_empty() { "" } else { ", " };
-        let _ = write!(policies, "{separator}\"{name}\";q={q};w={w}");
+        let is_in_units = name == "quota" && key.measure() == Measure::Units;
+        let unit = if is_in_units { ";qu=\"units\"" } else { "" };
+        let _ = write!(policies, "{separator}\"{name}\";q={q}{unit};w={w}");
         let _ = write!(states, "{separator}\"{name}\";r={r};t={t}");
     }
     let wait = wait.map(|wait| wait.min(MAX_INTEGER).to_string()).unwrap_or_default();

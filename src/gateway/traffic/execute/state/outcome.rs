@@ -13,6 +13,7 @@ use super::api_kind::ApiKind;
 use super::context::Context;
 use super::limit_headers;
 use super::log_details::LogDetails;
+use super::meter::Meter;
 use super::owner::Owner;
 use super::relay::Relay;
 use super::secrets;
@@ -48,6 +49,7 @@ pub(crate) struct Outcome {
     /// Tells whether the caller has left, until an endpoint is called.
     pub(crate) caller: Option<Weak<dyn Presence>>,
     pub(crate) relay: Option<Box<Relay>>,
+    pub(crate) meter: Option<Box<Meter>>,
     /// Set if the request was watched before its response began.
     pub(crate) watch: Option<Watch>,
     /// Number of attempts that failed before the one that decided the request.
@@ -111,6 +113,7 @@ impl Outcome {
             latency: None,
             caller: None,
             relay: None,
+            meter: None,
             watch: None,
             retried: 0,
             is_integrated: false,

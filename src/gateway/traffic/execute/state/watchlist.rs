@@ -61,6 +61,8 @@ pub(crate) struct Watchlist {
     keys: Rc<KeyCache>,
     entries: RefCell<Slab<Rc<Entry>>>,
     is_running: Cell<bool>,
+    /// Number of reviews so far.
+    reviews: Cell<u32>,
 }
 
 struct Entry {
@@ -84,7 +86,8 @@ pub(crate) struct Watch {
 
 impl Watchlist {
     pub(crate) fn new(keys: Rc<KeyCache>) -> Rc<Self> {
-        Rc::new(Self { keys, entries: RefCell::default(), is_running: Cell::new(false) })
+        let (entries, is_running, reviews) = Default::default();
+        Rc::new(Self { keys, entries, is_running, reviews })
     }
 
     /// Adds an exchange that depends on a stage, and perhaps on a key.
@@ -116,6 +119,7 @@ impl Watchlist {
     async fn run(self: Rc<Self>) {
         loop {
             sleep(INTERVAL).await;
+            self.reviews.update(|count| count.wrapping_add(1));
             self.entries.borrow_mut().shrink_to_fit();
             if self.entries.borrow().is_empty() {
                 return self.is_running.set(false);
@@ -171,6 +175,11 @@ impl Watch {
     /// Why the exchange has to end, if it has to.
     pub(crate) fn cutoff(&self) -> Option<Cutoff> {
         self.entry.cutoff.get()
+    }
+
+    /// A clock with a resolution of one second, which is cheap enough to be read for each piece.
+    pub(crate) fn second(&self) -> u32 {
+        self.list.reviews.get()
     }
 
     /// Ready when the exchange has to end.

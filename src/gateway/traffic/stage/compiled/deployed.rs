@@ -18,6 +18,7 @@ use crate::stage::router::Router;
 use turnpike_http::client::{Identity, Kinds, Upstream};
 use turnpike_http::{Headers, Known};
 use turnpike_mapping::guards::MethodGuard;
+use turnpike_model::cost::Costs;
 use turnpike_model::http;
 use turnpike_model::id::{AuthorizerId, DeploymentId};
 use turnpike_model::key_sources::{KeySource, KeySources};
@@ -99,7 +100,8 @@ impl Deployed {
         let (mut router, mut all) = (Router::default(), Vec::new());
         let tls = Kinds::new(upstream, identity)
             .checking_names(behavior.has(Difference::CertificateNames));
-        let mut shared = Shared { models: Models::default(), tls, authorizers, size: 0 };
+        let costs = Costs::of(&snapshot.api);
+        let mut shared = Shared { models: Models::default(), tls, authorizers, costs, size: 0 };
         for resource in &snapshot.resources {
             for method in &resource.methods {
                 let staged = staged(resource, method);

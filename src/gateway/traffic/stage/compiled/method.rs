@@ -8,6 +8,7 @@ use std::time::Duration;
 use http::StatusCode;
 
 use super::authorizer::CompiledAuthorizer;
+use super::cost::CompiledCost;
 use super::http_route::{HttpRoute, HttpTarget};
 use super::integration::CompiledIntegration;
 use super::monitoring::Logging;
@@ -18,6 +19,7 @@ use crate::stage::cache::CachePolicy;
 use turnpike_http::client::Kinds;
 use turnpike_mapping::parameters::Source;
 use turnpike_mapping::schema::{self, Schema};
+use turnpike_model::cost::Costs;
 use turnpike_model::http::DEFAULT;
 use turnpike_model::id::{AuthorizerId, ResourceId};
 use turnpike_model::rest::{AuthorizationType, Method, Snapshot, SnapshotResource, Strings, Verb};
@@ -42,6 +44,8 @@ pub struct CompiledMethod {
     pub scopes: Vec<String>,
     /// Whether callers need an API key.
     pub api_key_required: bool,
+    /// The units that a request costs, if the API's tags set that and callers need a key.
+    pub(crate) cost: Option<Arc<CompiledCost>>,
     /// Parameters that are required. Empty without a validator for them.
     pub required: Vec<Required>,
     /// Models of the body by content type. Empty without a validator for it.
@@ -116,8 +120,21 @@ pub(super) struct Shared<'a> {
     pub(super) models: Models,
     pub(super) tls: Kinds<'a>,
     pub(super) authorizers: HashMap<AuthorizerId, Arc<CompiledAuthorizer>>,
+    pub(super) costs: Costs,
     /// Number of methods that are compiled.
     pub(super) size: usize,
+}
+
+impl Shared<'_> {
+    /// The cost of a method. Without a key, nobody could be charged.
+    pub(super) fn cost(
+        &self,
+        verb: Verb,
+        path: &str,
+        needs_key: bool,
+    ) -> Option<Arc<CompiledCost>> {
+        self.costs.get(verb, path).filter(|_| needs_key).map(CompiledCost::new)
+    }
 }
 
 /// Models that bodies are checked against, each compiled once.
@@ -198,6 +215,7 @@ impl CompiledMethod {
                 .map(Arc::clone),
             scopes: method.authorization_scopes.clone(),
             api_key_required: method.api_key_required,
+            cost: shared.cost(method.verb, &resource.path, method.api_key_required),
             required: required(method.request_parameters.iter().filter(|_| checks_parameters)),
             models: checked
                 .map(|(content_type, name)| {

@@ -7,6 +7,7 @@ mod call;
 mod canary;
 mod carried_over;
 mod cors;
+mod cost;
 mod deployed;
 mod gateway_responses;
 mod guards;
@@ -45,6 +46,7 @@ use method::{Models, Shared};
 use turnpike_catalog::{Document, EncodedDocument, Error};
 use turnpike_http::client::{Identity, Kinds, Upstream};
 use turnpike_model::connection::{ConnectionId, PASSTHROUGH_TAG, is_resumable, stream_lifetime};
+use turnpike_model::cost::Costs;
 use turnpike_model::http::{self, RouteSettings};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
 use turnpike_model::rest::behavior::BehaviorVersion;
@@ -61,6 +63,7 @@ pub use call::{CompiledCall, CompiledResponse, Mapped, Selector, Unmappable};
 pub use canary::{CompiledCanary, KEY_HEADER};
 pub(super) use carried_over::CarriedOver;
 pub use cors::CompiledCors;
+pub(crate) use cost::CompiledCost;
 pub use deployed::Deployed;
 pub use gateway_responses::{CompiledGatewayResponse, GatewayResponses};
 pub use http_api::HttpApi;
@@ -480,7 +483,8 @@ fn compile_routes(
     let cache =
         |authorizer: &CompiledAuthorizer| carried_over.permission_cache(deployment, authorizer);
     let authorizers = authorizer::of_http_api(snapshot, variables, cache);
-    let mut shared = Shared { models: Models::default(), tls, authorizers, size: 0 };
+    let costs = Costs::of(&snapshot.api);
+    let mut shared = Shared { models: Models::default(), tls, authorizers, costs, size: 0 };
     let staged = |route: &http::Route, authorizer: Option<&CompiledAuthorizer>| StageSettings {
         cache: carried_over.route_cache((api, stage), inputs, &route.key, authorizer),
         ..carried_over.route_settings(stage, &route.key).0

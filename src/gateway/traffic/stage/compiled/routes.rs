@@ -168,6 +168,7 @@ fn method(
         authorizer: route.authorizer.as_ref().and_then(|id| authorizers.get(id)).map(Arc::clone),
         scopes: route.authorization_scopes.clone(),
         api_key_required: route.api_key_required,
+        cost: None,
         required: required(route),
         models: Vec::new(),
         integration: CompiledIntegration::of_route(target_of(route, snapshot), variables, tls),

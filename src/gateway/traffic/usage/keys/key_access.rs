@@ -9,9 +9,10 @@ use super::last_use::UseTracker;
 use crate::usage::allowance::Allowance;
 use crate::usage::cluster_host::ClusterLedger;
 use crate::usage::limits::Limits;
-use crate::usage::quota::Slot;
-use crate::usage::quota::ledger::Denied;
+use crate::usage::quota::ledger::{Denied, Unwritten};
+use crate::usage::quota::{Reserve, Slot};
 use crate::usage::rates::key_rates::{Exceeded, KeyRates, StageRates};
+use turnpike_model::cost::Measure;
 use turnpike_model::id::{ApiId, ApiKeyId, StageName, UsagePlanId};
 use turnpike_model::rest::{KeyLink, Verb};
 
@@ -105,6 +106,15 @@ impl PlanKey {
         }
     }
 
+    /// Notes a request for [`PlanKey::is_idle`].
+    #[inline]
+    fn used(&self) -> &Self {
+        if !self.is_used.load(Ordering::Relaxed) {
+            self.is_used.store(true, Ordering::Relaxed);
+        }
+        self
+    }
+
     /// Whether the key has had no request since the last call.
     pub(crate) fn is_idle(&self) -> bool {
         !self.is_used.swap(false, Ordering::Relaxed)
@@ -121,6 +131,11 @@ impl KeyAccess {
     /// The ID of the key that the caller presented.
     pub fn id(&self) -> &str {
         self.linked.as_ref().map_or(&self.plan_key.id, |key| &key.id).as_str()
+    }
+
+    /// The ID of the key whose quota the requests use.
+    pub(crate) fn account(&self) -> &str {
+        self.plan_key.id.as_str()
     }
 
     /// Notes a request, if the key's owner can see its last use.
@@ -175,6 +190,10 @@ impl KeyAccess {
     pub(crate) fn quota_allowance(&self) -> Option<Allowance> {
         let (PlanKey { ledger, slot, .. }, quota) = (&*self.plan_key, self.limits.plan.quota?);
         let (remaining, now) = (ledger.remaining(*slot), ledger.calendar.seconds().unsigned_abs());
+        let remaining = match self.measure() {
+            Measure::Requests => remaining,
+            Measure::Units => remaining.map(|rest| rest.saturating_sub(ledger.reserved(*slot))),
+        };
         match ledger.calendar.open_day() {
             0 => Allowance::of_quota(
                 quota,
@@ -196,20 +215,77 @@ impl KeyAccess {
         self.rates.pass(&self.plan_key.ledger.host.limiter, resource, verb).await
     }
 
+    /// The quantity that the key's plan counts.
+    #[inline]
+    pub(crate) fn measure(&self) -> Measure {
+        self.limits.measure
+    }
+
     /// Counts a request. Near the end of a quota, that may have to wait for other nodes.
     pub async fn spend(&self) -> Result<(), Denied> {
-        let (PlanKey { ledger, slot, is_used, .. }, limits) = (&*self.plan_key, &*self.limits);
-        if !is_used.load(Ordering::Relaxed) {
-            is_used.store(true, Ordering::Relaxed);
+        let PlanKey { ledger, slot, .. } = self.plan_key.used();
+        let result = ledger.spend(*slot, 1, &self.limits).await;
+        if self.measure() == Measure::Units && result.is_ok() {
+            self.limits.metrics.charged(1);
         }
-        let result = ledger.spend(*slot, 1, limits).await;
+        self.note_result(result)
+    }
+
+    /// Like [`KeyAccess::spend`], for a request whose cost is known only when it has ended.
+    pub(crate) async fn reserve(self: &Arc<Self>, amount: u64) -> Result<Reservation, Denied> {
+        let PlanKey { ledger, slot, .. } = self.plan_key.used();
+        let reserve = self.note_result(ledger.reserve(*slot, amount, &self.limits).await)?;
+        Ok(Reservation { access: Arc::clone(self), reserve: Some(reserve), unwritten: None })
+    }
+
+    #[inline]
+    fn note_result<T>(&self, result: Result<T, Denied>) -> Result<T, Denied> {
+        let metrics = &self.limits.metrics;
         match &result {
-            Ok(()) => limits.metrics.allowed(),
-            Err(Denied::Quota) => limits.metrics.refused(),
+            Ok(_) => metrics.allowed(),
+            Err(Denied::Quota | Denied::Reserved) => metrics.refused(),
             // The ledger can see the change before the registry does.
             Err(Denied::Gone) => self.revoke(),
-            Err(Denied::Unknown) => limits.metrics.undecided(),
+            Err(Denied::Unknown) => metrics.undecided(),
         }
         result
+    }
+}
+
+/// A request's part of its key's quota. If it is dropped without a charge, the request costs nothing.
+pub(crate) struct Reservation {
+    access: Arc<KeyAccess>,
+    /// `None` after the charge.
+    reserve: Option<Reserve>,
+    unwritten: Option<Unwritten>,
+}
+
+impl Reservation {
+    /// Counts the request's cost, and frees the rest of the reserve. Returns the counted amount.
+    pub(crate) fn charge(&mut self, cost: u64) -> u64 {
+        let Some(reserve) = self.reserve.take() else { return 0 };
+        let (counted, unwritten) = self.access.plan_key.ledger.charge(reserve, cost);
+        if counted > 0 {
+            self.access.limits.metrics.charged(counted);
+            self.unwritten = Some(unwritten);
+        }
+        counted
+    }
+
+    /// Waits until the journal has the charge. Dropping the reservation writes the charge too, but
+    /// without sharing the write with other requests.
+    pub(crate) async fn journaled(mut self) {
+        if let Some(unwritten) = self.unwritten.take() {
+            self.access.plan_key.ledger.journaled(unwritten).await;
+        }
+    }
+}
+
+impl Drop for Reservation {
+    fn drop(&mut self) {
+        self.charge(0);
+        if let Some(unwritten) = self.unwritten {
+            self.access.plan_key.ledger.journal_now(unwritten);
+        }
     }
 }

@@ -15,6 +15,7 @@ use crate::usage::host::{Host, Members};
 use crate::usage::report::{DEPARTED, Line, MAX_LINES, Report, total};
 use turnpike_catalog::usage::{Account, Allowances, Lease, Receipt, SeatId, Seats, Terms};
 use turnpike_catalog::{Documents, Edit, Error, Stored, keys};
+use turnpike_model::cost::Measure;
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
 use turnpike_observe::job_failed;
 use turnpike_observe::plan_metrics::PlanMetrics;
@@ -224,7 +225,13 @@ impl<'a> Round<'a> {
             *used = used.saturating_add(*amount);
         }
         let (seat, need) = (report.id.seat, line.need);
-        let Some(limit) = terms.limit else { return account.set_lease(documents, seat, None) };
+        let Some(limit) = terms.limit else {
+            // The plan may get a quota before the node has a larger allowance for its reserves.
+            let kept = need.keeps.or(account.lease(terms, seat).map(|lease| lease.amount));
+            let kept = kept.filter(|it| terms.measure == Measure::Units && *it > need.allowance);
+            let lease = kept.map(|amount| Lease { amount, until: terms.last_day, deducted: None });
+            return account.set_lease(documents, seat, lease);
+        };
         let (position, claim) = (account.position(terms), account.claim(terms, seat));
         self.crossed
             .extend(account.cross_threshold(terms, position).map(|percent| (line, percent)));
@@ -236,6 +243,7 @@ impl<'a> Round<'a> {
             counted: total(&line.counts),
             available: position.available(claim),
             is_scarce,
+            has_reserves: terms.measure == Measure::Units,
             need,
         };
         let lease = renewal.next_lease().map(|amount| {

@@ -55,6 +55,8 @@ pub(super) struct Renewal {
     /// The quota that is neither counted nor claimed by other seats.
     pub(super) available: u64,
     pub(super) is_scarce: bool,
+    /// Whether the plan's requests take reserves.
+    pub(super) has_reserves: bool,
     pub(super) need: Need,
 }
 
@@ -82,7 +84,13 @@ impl Renewal {
         // An occasional caller gets nothing to spare, because each lost node would withhold it.
         let spare = counted.saturating_add(need.wanted).saturating_sub(1).saturating_mul(GROWTH);
         let spare = if is_frugal { 0 } else { spare.min(available / (2 * self.nodes.max(1))) };
-        let amount = need.wanted.saturating_add(spare).min(most.max(need.wanted)).min(available);
+        // Reserves can occupy a lease for long. Without room above them, each request would wait.
+        let largest = if self.has_reserves {
+            need.wanted.saturating_add(most)
+        } else {
+            most.max(need.wanted)
+        };
+        let amount = need.wanted.saturating_add(spare).min(largest).min(available);
         let amount = kept.max(if amount < need.least { 0 } else { amount });
         (amount > 0 || allowance > 0).then_some(amount)
     }
@@ -135,9 +143,18 @@ mod tests {
             ("no allowance, and idle", (0, Some(50)), (0, 5000), (0, Some(0)), None),
         ] {
             let need = Need { wanted, least: wanted.min(1), keeps, allowance };
-            let (limit, nodes, is_scarce) = (10_000, 3, false);
-            let renewal =
-                Renewal { limit, nodes, allowance, lease, counted, available, is_scarce, need };
+            let (limit, nodes, is_scarce, has_reserves) = (10_000, 3, false, false);
+            let renewal = Renewal {
+                limit,
+                nodes,
+                allowance,
+                lease,
+                counted,
+                available,
+                is_scarce,
+                has_reserves,
+                need,
+            };
             assert_eq!(renewal.next_lease(), expected, "{case}");
         }
     }

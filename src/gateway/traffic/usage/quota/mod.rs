@@ -17,6 +17,10 @@
 //!    key replaces it, and a node that runs short has the others give up their claims.
 //! 5. **Commits grow with nodes and time.** A node sends one report at a time, for all plans. The
 //!    leader's [`bookkeeper`] records them all, so they do not conflict.
+//! 6. **A cost is reserved before it is counted.** In a plan that counts units, a request takes its
+//!    *reserve* from the claim, and is counted when its cost is known. A claim never shrinks below its
+//!    reserves. They are in neither the journal nor the bill, so they end with their process. Only the
+//!    part of a cost above its reserve is counted without a claim, and can exceed the quota.
 //!
 //! The [`book`] is a node's state, without I/O. The [`ledger`] connects it with a
 //! [`Host`](super::host::Host), so that the simulation runs the same code.
@@ -28,4 +32,4 @@ pub(super) mod journal;
 pub(super) mod ledger;
 pub(super) mod leftovers;
 
-pub(super) use book::Slot;
+pub(super) use book::{Reserve, Slot};

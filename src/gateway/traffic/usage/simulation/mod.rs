@@ -3,7 +3,9 @@
 //! The product's ledger runs on each [`node`] of a [`world`]. The [`oracle`] checks the quota at every
 //! admitted request, and the bill at every commit. A run begins calmly, continues with faults, and
 //! heals. Then the bill must be exact and the whole quota usable, except for what lost journals excuse.
+//! In runs with [`costs`], two plans count units.
 
+mod costs;
 mod node;
 mod oracle;
 mod rate_rules;
@@ -23,6 +25,7 @@ use tokio::time::{Instant, sleep, timeout};
 use node::Node;
 use oracle::Key;
 use turnpike_catalog::{Edit, keys};
+use turnpike_model::cost::Measure;
 use world::{BUSY, FAR, IDLE, KEYS, LARGE_QUOTA, World};
 
 /// Number of seeds that are run, unless `TURNPIKE_SIMULATION_SEEDS` sets another.
@@ -36,23 +39,34 @@ const SECOND: Duration = Duration::from_secs(1);
 const TIMEOUT: Duration = Duration::from_secs(3600);
 
 #[test]
-#[expect(clippy::print_stdout, reason = "the result of a long run")]
 fn only_admitted_requests_are_billed_and_no_quota_is_exceeded() {
+    run_seeds(Measure::Requests, EVENTS);
+}
+
+#[test]
+fn only_charged_units_are_billed_and_only_costs_above_their_reserves_exceed_a_quota() {
+    run_seeds(Measure::Units, EVENTS + costs::EVENTS);
+}
+
+#[expect(clippy::print_stdout, reason = "the result of a long run")]
+fn run_seeds(measure: Measure, kinds_of_events: usize) {
     let (first, seeds) = (setting("FIRST", 0), setting("SEEDS", SEEDS));
     let mut events = BTreeMap::<_, u64>::new();
     for seed in first..first + seeds {
-        let counts = catch_unwind(|| simulate(run(seed))).unwrap_or_else(|_| {
+        let counts = catch_unwind(|| simulate(run(seed, measure))).unwrap_or_else(|_| {
             panic!("repeat this with TURNPIKE_SIMULATION_FIRST={seed} TURNPIKE_SIMULATION_SEEDS=1")
         });
         counts.into_iter().for_each(|(event, count)| *events.entry(event).or_default() += count);
     }
     println!("{seeds} seeds: {events:?}");
-    assert!(seeds < SEEDS || events.len() == EVENTS, "a kind of event has never happened");
+    assert!(seeds < SEEDS || events.len() == kinds_of_events, "a kind of event has never happened");
 }
 
 #[test]
 fn a_seed_repeats_its_run() {
-    assert_eq!(simulate(run(4)), simulate(run(4)));
+    for measure in [Measure::Requests, Measure::Units] {
+        assert_eq!(simulate(run(4, measure)), simulate(run(4, measure)));
+    }
 }
 
 #[test]
@@ -90,8 +104,8 @@ fn simulate<T>(run: impl Future<Output = T>) -> T {
     LocalSet::new().block_on(&runtime.expect("a runtime"), run)
 }
 
-async fn run(seed: u64) -> BTreeMap<&'static str, u64> {
-    let world = &World::new(seed, seed % 7 == 3);
+async fn run(seed: u64, measure: Measure) -> BTreeMap<&'static str, u64> {
+    let world = &World::counting(measure, seed, seed % 7 == 3);
     heal(world).await;
     world.oracle.borrow_mut().were_down.clear();
     // The kinds of faults: only operators' changes, also those that lose nothing, or all.
@@ -117,6 +131,7 @@ async fn run(seed: u64) -> BTreeMap<&'static str, u64> {
     heal(world).await;
     sleep((17 * SECOND).saturating_sub(world.start.0.elapsed())).await;
     assert_eq!(world.rules().day, world.today(), "the wrong day is open");
+    costs::finish(world).await;
     check_bills(world);
     check_calm(world).await;
     for key in [world.pick(&BUSY), world.pick(&KEYS)] {

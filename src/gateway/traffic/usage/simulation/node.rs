@@ -16,7 +16,8 @@ use tokio::sync::Notify;
 use tokio::task::{AbortHandle, JoinHandle, spawn_local};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::oracle::Key;
+use super::costs::OpenReserves;
+use super::oracle::{Entry, Key, Origin};
 use super::world::{KEYS, World, names};
 use crate::usage::days::calendar::{Calendar, Reading};
 use crate::usage::days::clocks::ClockReplies;
@@ -27,6 +28,7 @@ use crate::usage::quota::journal::{Journal, Recovered};
 use crate::usage::quota::ledger::{Denied, Ledger};
 use crate::usage::report::Report;
 use turnpike_catalog::{Documents, Edit, Error, TestCatalog};
+use turnpike_model::cost::Measure;
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
 use turnpike_observe::clock::Clock;
 
@@ -70,6 +72,7 @@ pub(super) struct Node {
     pub(super) ledger: Ledger<Link, Rc<RefCell<Disk>>>,
     pub(super) slots: BTreeMap<Key, Slot>,
     pub(super) is_serving: Cell<bool>,
+    pub(super) reserves: OpenReserves,
     /// The clock's error in hours, plus [`MAX_ERROR`].
     clock: Arc<AtomicU64>,
     /// Number of commits that the listener has passed to the ledger.
@@ -79,8 +82,8 @@ pub(super) struct Node {
 
 /// The cluster, as one process sees it.
 pub(super) struct Link {
-    id: u64,
-    world: Rc<World>,
+    pub(super) id: u64,
+    pub(super) world: Rc<World>,
     replica: RefCell<TestCatalog>,
     applied: Cell<usize>,
     changed: Notify,
@@ -107,8 +110,8 @@ impl Node {
         let (entries, is_complete) = (disk.borrow().writes.concat(), disk.borrow().is_complete);
         let ledger = Ledger::new(link, calendar, disk, &Recovered { entries, is_complete });
         let slots = KEYS.map(|key| (key, ledger.open(&names(key).0, &names(key).1))).into();
-        let (is_serving, heard, tasks) = Default::default();
-        let node = Rc::new(Self { ledger, slots, is_serving, clock, heard, tasks });
+        let (is_serving, reserves, heard, tasks) = Default::default();
+        let node = Rc::new(Self { ledger, slots, is_serving, reserves, clock, heard, tasks });
         world.nodes.borrow_mut().insert(id, Rc::clone(&node));
         node.spawn(async |node| node.ledger.run().await);
         node.spawn(async |node| node.ledger.host.replicate().await);
@@ -118,6 +121,9 @@ impl Node {
                 let _ = open_day::agree(&node.ledger.host, &node.ledger.calendar).await;
                 node.ledger.changed(None);
                 node.ledger.ready().await;
+            } else {
+                let Link { id, world, .. } = &node.ledger.host;
+                world.oracle.borrow_mut().started_alone.insert(*id);
             }
             node.is_serving.set(true);
             node.listen().await;
@@ -166,10 +172,11 @@ impl Node {
     }
 
     /// Ends the process between a request's count and the journal's write.
-    pub(super) fn kill(&self) {
+    pub(super) fn kill(self: &Rc<Self>) {
         let Link { id, world, applied, .. } = &self.ledger.host;
         self.request(world.pick(&KEYS[..4]), 1).now_or_never();
         self.tasks.take().iter().for_each(AbortHandle::abort);
+        self.forget_reserves(|_| true);
         world.nodes.borrow_mut().remove(id);
         let disk = &world.disks.borrow()[id];
         disk.borrow_mut().applied = applied.get();
@@ -229,12 +236,7 @@ impl Node {
             let mut all =
                 pin!(in_whole_turns(join_all(amounts.iter().map(|it| node.request(key, *it)))));
             if all.as_mut().now_or_never().is_none() {
-                let add = |change| {
-                    let waiting = &mut world.oracle.borrow_mut().waiting;
-                    let (now, most) = waiting.entry((key, *id)).or_default();
-                    *now = now.saturating_add_signed(change);
-                    *most = *now.max(most);
-                };
+                let add = |change| world.oracle.borrow_mut().occupy(key, *id, change);
                 add(sum.cast_signed());
                 world.note(timeout(patience, all).await.map_or("cancelled wait", |_| "wait"));
                 add(-sum.cast_signed());
@@ -242,23 +244,31 @@ impl Node {
         })
     }
 
-    async fn request(&self, key: Key, amount: u64) {
-        let Link { id, world, applied, .. } = &self.ledger.host;
+    async fn request(self: &Rc<Self>, key: Key, amount: u64) {
+        let Link { id, world, .. } = &self.ledger.host;
         let (limits, start) = (&world.plans[key.0], Instant::now());
-        let result = self.ledger.spend(self.slots[&key], amount, limits).await;
+        let result = match limits.measure {
+            Measure::Requests => (self.ledger.spend(self.slots[&key], amount, limits).await)
+                .map(|()| _ = self.note_admission(key, amount, Entry::Count)),
+            Measure::Units => self.request_with_cost(key, amount).await,
+        };
         let is_calm = !world.is_stormy.get() && self.is_serving.get();
-        if result.is_ok() {
-            let view = (*id, (self.heard.get(), applied.get()), self.ledger.calendar.today());
-            let may_exceed =
-                limits.prefers_serving() && world.events.borrow().contains_key("storm");
-            world.oracle.borrow_mut().admit(view, (key, amount), may_exceed);
-            world.note("admitted");
-        } else if is_calm && result != Err(Denied::Quota) {
+        if is_calm && matches!(result, Err(Denied::Unknown | Denied::Gone)) {
             panic!(
                 "undecided without a fault: node {id}, {key:?}, {amount}, {:?}",
                 start.elapsed()
             );
         }
+    }
+
+    /// Has the oracle judge an amount that this node has just admitted.
+    pub(super) fn note_admission(&self, key: Key, amount: u64, entry: Entry) -> Origin {
+        let Link { id, world, applied, .. } = &self.ledger.host;
+        let view = (*id, (self.heard.get(), applied.get()), self.ledger.calendar.today());
+        let may_exceed =
+            world.plans[key.0].prefers_serving() && world.events.borrow().contains_key("storm");
+        world.note("admitted");
+        world.oracle.borrow_mut().admit(view, (key, amount, entry), may_exceed)
     }
 }
 

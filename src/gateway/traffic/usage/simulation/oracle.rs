@@ -24,9 +24,21 @@ pub(super) struct Rules {
     pub(super) old: Option<u64>,
 }
 
+/// The role of an admitted amount.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Entry {
+    /// The amount is billed, and has to fit into the quota.
+    Count,
+    /// The amount has to fit into the quota, and must not be billed.
+    Reserve,
+    /// The part of a cost above its reserve, which is billed and may exceed the quota.
+    Excess,
+}
+
 /// The circumstances of an admitted request.
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Origin {
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Origin {
+    entry: Entry,
     node: u64,
     /// The first and last day on which the request may count. They differ while a listener lags.
     days: (u32, u32),
@@ -42,12 +54,16 @@ pub(super) struct Oracle {
     admitted: BTreeMap<Key, BTreeMap<Origin, u64>>,
     /// The nodes that have been down at any time.
     pub(super) were_down: BTreeSet<u64>,
+    /// The nodes that have started without a majority, and so have served without an allowance.
+    pub(super) started_alone: BTreeSet<u64>,
     /// The node of each lost journal.
     pub(super) losses: Vec<u64>,
     /// The nodes whose lost counts a grant has written off.
     pub(super) forgiven: BTreeSet<(Key, u64)>,
     /// The current and the highest sum of the amounts that wait on a node.
     pub(super) waiting: BTreeMap<(Key, u64), (u64, u64)>,
+    /// The keys whose requests have taken reserves.
+    reserving: BTreeSet<Key>,
 }
 
 impl Rules {
@@ -77,7 +93,29 @@ impl Oracle {
     }
 
     pub(super) fn total(&self, key: Key) -> u64 {
-        self.sum(key, |_| true)
+        self.sum(key, |it| it.entry != Entry::Reserve)
+    }
+
+    /// The sum of a key's open reserves.
+    pub(super) fn reserved(&self, key: Key) -> u64 {
+        self.sum(key, |it| it.entry == Entry::Reserve)
+    }
+
+    /// Adds to the amount that waits or is reserved on a node.
+    pub(super) fn occupy(&mut self, key: Key, node: u64, change: i64) {
+        let (now, most) = self.waiting.entry((key, node)).or_default();
+        *now = now.saturating_add_signed(change);
+        *most = *now.max(most);
+    }
+
+    /// Replaces a reserve by its request's cost.
+    pub(super) fn charge(&mut self, key: Key, origin: Origin, reserve: u64, cost: u64) {
+        self.reserving.insert(key);
+        let all = self.admitted.entry(key).or_default();
+        *all.entry(origin).or_default() -= reserve;
+        *all.entry(Origin { entry: Entry::Count, ..origin }).or_default() += cost.min(reserve);
+        *all.entry(Origin { entry: Entry::Excess, ..origin }).or_default() +=
+            cost.saturating_sub(reserve);
     }
 
     /// Records a request. `seen` has the last commits of the node's listener and replica. `today` is
@@ -85,9 +123,9 @@ impl Oracle {
     pub(super) fn admit(
         &mut self,
         (node, seen, today): (u64, (usize, usize), u32),
-        (key, amount): (Key, u64),
+        (key, amount, entry): (Key, u64, Entry),
         may_exceed: bool,
-    ) {
+    ) -> Origin {
         let (known, limit) = (self.rules(seen.0, seen.1), |it: &Rules| Some(it.quotas[key.0]?.0));
         let days = known.iter().map(|it| limit(it).map_or(today, |_| it.day));
         let days = days.chain(may_exceed.then_some(today));
@@ -95,8 +133,9 @@ impl Oracle {
         let so_far = self.rules(0, seen.1);
         let highest = so_far.iter().map(|it| limit(it).unwrap_or(u64::MAX)).fold(0, u64::max);
         let is_unannounced = known.iter().any(|it| limit(it).is_none())
-            && so_far.iter().any(|it| limit(it).is_some() || it.old.is_some());
-        let origin = Origin { node, days, highest, is_unannounced };
+            && (self.started_alone.contains(&node)
+                || so_far.iter().any(|it| limit(it).is_some() || it.old.is_some()));
+        let origin = Origin { entry, node, days, highest, is_unannounced };
         *self.admitted.entry(key).or_default().entry(origin).or_default() += amount;
         // A lowered quota applies to a node from the moment when the node learns of it.
         let valid = self.rules(seen.0, usize::MAX);
@@ -107,6 +146,7 @@ impl Oracle {
             "quota exceeded: node {node}, {key:?}, {valid:?}, {:?}",
             self.admitted[&key]
         );
+        origin
     }
 
     /// Whether a key is within its quota. After a change, later days may belong to another period.
@@ -119,7 +159,9 @@ impl Oracle {
             // The intended exception: the quota fell to ten allowances of a node that was down.
             let is_outdated =
                 it.highest / 100 >= (lowest / 10).max(1) && self.were_down.contains(&it.node);
-            let is_excused = it.is_unannounced || self.forgiven.contains(&(key, it.node));
+            let is_excused = it.is_unannounced
+                || it.entry == Entry::Excess
+                || self.forgiven.contains(&(key, it.node));
             *days.start() <= it.days.0 && it.days.1 <= last && !is_outdated && !is_excused
         });
         used <= budget
@@ -128,7 +170,8 @@ impl Oracle {
     /// Checks that a bill has only admitted requests, on each day and in total.
     pub(super) fn check_bill(&self, key: Key, bill: &BTreeMap<u32, u64>) {
         for (day, billed) in bill {
-            let admitted = self.sum(key, |it| (it.days.0..=it.days.1).contains(day));
+            let is_of_day = |it: &Origin| (it.days.0..=it.days.1).contains(day);
+            let admitted = self.sum(key, |it| it.entry != Entry::Reserve && is_of_day(it));
             assert!(*billed <= admitted, "overbilled: {key:?}, day {day}, {billed} for {admitted}");
         }
         assert!(bill.values().sum::<u64>() <= self.total(key), "overbilled: {key:?} in total");
@@ -149,10 +192,15 @@ impl Oracle {
     }
 
     /// One percent for each loss, or the lease of a burst if more than that was waiting on the node.
+    /// A lease for reserves has its percent in addition.
     pub(super) fn may_be_withheld(&self, key: Key) -> u64 {
         let limits = self.history.iter().filter_map(|it| it.quotas[key.0]);
         let percent = limits.fold(0, |most, it| most.max(it.0)) / 100;
         let burst = |node| self.waiting.get(&(key, node)).map_or(0, |it| it.1);
-        self.losses.iter().map(|node| percent.max(burst(*node))).sum()
+        let lease = |node: &u64| match self.reserving.contains(&key) {
+            true => percent + burst(*node),
+            false => percent.max(burst(*node)),
+        };
+        self.losses.iter().map(lease).sum()
     }
 }

@@ -11,10 +11,11 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 
 use super::node::{Disk, Node};
-use super::oracle::{Key, Oracle, Rules, SUNDAY};
+use super::oracle::{Entry, Key, Oracle, Rules, SUNDAY};
 use crate::usage::limits::{Limits, trial_plan};
 use turnpike_catalog::usage::{Account, Terms, date_of};
 use turnpike_catalog::{Edit, Error, Proposal, TestCatalog, keys};
+use turnpike_model::cost::{COUNTS_TAG, Measure};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
 use turnpike_model::rest::usage::Record;
 use turnpike_model::rest::{Quota, QuotaPeriod, Usage, UsagePlan, UsagePlanKey};
@@ -36,6 +37,8 @@ pub(super) struct World {
     pub(super) plans: [Limits; 3],
     /// Whether messages and commits can be lost, late or repeated.
     pub(super) is_stormy: Cell<bool>,
+    /// Whether requests cost exactly their reserves, at once.
+    pub(super) is_using_up: Cell<bool>,
     pub(super) leader: Cell<Option<u64>>,
     pub(super) cut_off: RefCell<BTreeSet<u64>>,
     pub(super) nodes: RefCell<BTreeMap<u64, Rc<Node>>>,
@@ -61,12 +64,21 @@ pub(super) fn quota((limit, period): (u64, QuotaPeriod)) -> Quota {
 impl World {
     /// Creates the plans, shortly before the end of a month or of the day after it.
     pub(super) fn new(seed: u64, is_mixed: bool) -> Rc<Self> {
+        Self::counting(Measure::Requests, seed, is_mixed)
+    }
+
+    /// Like [`World::new`], with this measure in the plans of the [`BUSY`] keys.
+    pub(super) fn counting(measure: Measure, seed: u64, is_mixed: bool) -> Rc<Self> {
         let (mut random, large) = (StdRng::seed_from_u64(seed), (LARGE_QUOTA, QuotaPeriod::Month));
         let midnight = Duration::from_secs(86_400) * (SUNDAY + u32::from(random.random_bool(0.4)));
         let plans = [0, 1, 2].map(|number| {
             let mut plan = UsagePlan { id: names((number, 0)).0, ..trial_plan(quota(large)) };
             if number == 1 && random.random_bool(0.3) {
                 plan.tags.insert("availability".into(), "prefer-serving".into());
+            }
+            if number != FAR.0 {
+                plan.tags.insert(COUNTS_TAG.into(), measure.to_string());
+                plan.active_tags.insert(COUNTS_TAG);
             }
             Limits::new(plan)
         });
@@ -79,6 +91,7 @@ impl World {
             random: RefCell::new(random),
             plans,
             is_stormy: Cell::new(false),
+            is_using_up: Cell::new(false),
             leader: Cell::new(Some(1)),
             cut_off: RefCell::default(),
             nodes: RefCell::default(),
@@ -256,6 +269,7 @@ impl World {
         let Rules { day, quotas, .. } = self.rules();
         let Some(quota) = quotas[key.0].map(quota) else { return };
         self.return_tokens(key);
+        self.forget_canceled_reserves();
         let record =
             Record::new([SUNDAY - 31, SUNDAY].map(|it| (date_of(it), self.usage(key, it).1)));
         let lease = quota.remaining(&record, date_of(day)).min(wanted + quota.limit / 100);
@@ -265,7 +279,7 @@ impl World {
         let (index, may_exceed) = (self.log.borrow().len(), self.plans[key.0].prefers_serving());
         self.oracle.borrow_mut().admit(
             (id, (index, index), day),
-            (key, wanted.min(lease)),
+            (key, wanted.min(lease), Entry::Count),
             may_exceed,
         );
         self.tokens.borrow_mut().insert(key, (day, lease.saturating_sub(wanted)));

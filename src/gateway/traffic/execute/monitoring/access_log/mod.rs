@@ -153,6 +153,7 @@ pub(super) fn value<'v>(
         "tlsVersion" => Cow::Owned(context.received().client.as_ref()?.version()?),
         "cipherSuite" => Cow::Owned(context.received().client.as_ref()?.cipher_suite()?),
         "grpc.status" => Cow::Owned(context.grpc_code()?.0.to_string()),
+        "units" => Cow::Owned(outcome.meter.as_ref()?.charged?.to_string()),
         "xrayTraceId" => trace_id(outcome)?,
         name => return context.variable(name).or_else(|| overridden(outcome, name)),
     })

@@ -178,6 +178,7 @@ fn method(
         authorizer,
         scopes: route.authorization_scopes.clone(),
         api_key_required: route.api_key_required,
+        cost: shared.cost(verb, path, route.api_key_required),
         required: required(route),
         models,
         responses: statuses.collect(),

@@ -1,10 +1,12 @@
 //! One node's unreported counts, and what it may still admit. It does no I/O.
 //!
 //! This file admits requests. [`view`] derives the permissions from the catalog, [`reports`] writes and
-//! settles reports, and [`entries`] saves and restores the state.
+//! settles reports, and [`entries`] saves and restores the state. [`reserves`] keeps the amounts of
+//! requests whose cost is not known yet.
 
 mod entries;
 mod reports;
+mod reserves;
 mod view;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,6 +20,7 @@ use tokio::time::Instant;
 use crate::usage::days::day::Day;
 use crate::usage::host::Members;
 use crate::usage::report::{Counts, Report, ReportId};
+pub(crate) use reserves::Reserve;
 use turnpike_catalog::usage::{SeatId, Seats, Terms};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
 
@@ -51,6 +54,10 @@ pub(super) struct Book {
     tallies: Slab<Tally>,
     plans: HashMap<UsagePlanId, PlanState>,
     waiting: BTreeMap<Slot, Waiting>,
+    /// Number of open reserves.
+    pub(super) reserves: usize,
+    /// Number of times that the node has canceled all reserves.
+    cancellations: u64,
 
     /// Increases when all permits become stale.
     epoch: u64,
@@ -103,8 +110,10 @@ struct Tally {
     users: u32,
     /// Includes the counts of the pending report.
     unreported: Counts,
+    /// The sum of the open reserves. They need a part of the permit's headroom.
+    reserved: u64,
     permit: Permit,
-    /// The limit on `unreported` that the pending report has promised.
+    /// The limit on `unreported` and `reserved` that the pending report has promised.
     ceiling: Option<u64>,
     ticket: Ticket,
     /// Whether that ticket's line has yet to be written.
@@ -120,7 +129,7 @@ pub(super) struct Permit {
     epoch: u64,
     /// The day on which requests count; zero for a plan without a quota.
     day: Day,
-    /// The amount that can be admitted now.
+    /// The amount that can be counted or reserved, including the open reserves.
     headroom: u64,
     /// The headroom below which a report is urgent.
     low: u64,
@@ -130,7 +139,7 @@ pub(super) struct Permit {
     /// Whether the reported counts alone have exhausted the quota.
     pub(super) is_spent: bool,
     /// While another request for a lease is open: the amount that no seat claims.
-    scarce: Option<u64>,
+    pub(super) scarce: Option<u64>,
     claim: u64,
     /// Whether the claim is a lease that the allowance could replace.
     is_needless: bool,
@@ -188,6 +197,7 @@ impl Book {
                 key: key.clone(),
                 users: 0,
                 unreported: Counts::new(),
+                reserved: 0,
                 permit: Permit::default(),
                 ceiling: None,
                 ticket: 0,
@@ -233,22 +243,20 @@ impl Book {
         Some(&mut self.tallies[slot].permit).filter(|permit| permit.epoch == self.epoch)
     }
 
-    /// Counts an amount if the key's permit covers it. New requests leave enough for the waiting ones.
+    /// The day on which an amount counts, if the key's permit covers that amount. New requests leave
+    /// enough for the waiting ones.
     #[inline]
-    pub(super) fn admit(
+    pub(super) fn covered_day(
         &mut self,
         slot: Slot,
         amount: u64,
         has_waited: bool,
         today: impl FnOnce() -> Day,
-    ) -> bool {
+    ) -> Option<Day> {
         let ahead = if has_waited { 0 } else { self.waiting.get(&slot).map_or(0, |it| it.sum) };
-        let Some(&mut Permit { headroom, day, .. }) = self.permit(slot) else { return false };
-        let is_covered = headroom.saturating_sub(ahead) >= amount && !self.is_closed();
-        if is_covered {
-            self.count(slot, if day == 0 { today() } else { day }, amount);
-        }
-        is_covered
+        let &mut Permit { headroom, day, .. } = self.permit(slot)?;
+        let free = headroom.saturating_sub(self.reserved(slot)).saturating_sub(ahead);
+        (free >= amount && !self.is_closed()).then(|| if day == 0 { today() } else { day })
     }
 
     /// Counts an amount, with or without a permit.

@@ -102,6 +102,7 @@ impl Book {
     /// Has the next reports give up all leases, and then the seat.
     pub(crate) fn leave_seat(&mut self) {
         self.is_leaving = true;
+        self.cancel_reserves();
         let leased =
             BTreeSet::from_iter(self.plans.values().flat_map(|it| it.leased.keys().copied()));
         for slot in leased {
@@ -114,7 +115,7 @@ impl Book {
 
     /// Whether the cluster has all counts, and keeps nothing for this node.
     pub(crate) fn has_left(&self) -> bool {
-        self.queue.is_empty() && self.pending.is_none() && self.last.is_none()
+        self.queue.is_empty() && self.pending.is_none() && self.last.is_none() && self.reserves == 0
     }
 
     /// Writes the next report, unless one is pending or there is no reason for one.
@@ -168,7 +169,8 @@ impl Book {
         self.signals.progress.notify_waiters();
     }
 
-    /// The allowances to record. A lower one has to wait until no key's unreported counts exceed it.
+    /// The allowances to record. A lower one has to wait until no key's unreported counts exceed it,
+    /// and leases cover the reserves that do.
     fn changed_allowances(&mut self, documents: &Documents<'_>) -> Vec<(UsagePlanId, u64)> {
         let mut unchecked = self.unchecked.take().unwrap_or_else(|| {
             let plans = documents.piece(&keys::usage_plans(), None, usize::MAX);
@@ -183,10 +185,12 @@ impl Book {
                         terms.allowance(self.seat),
                     )
                 });
-            let lowered = &mut self.plans.entry(plan.clone()).or_default().lowered;
-            let next = (wanted < recorded).then_some((wanted, self.last_ticket));
-            if lowered.map(|it| it.0) != next.map(|it| it.0) {
-                (*lowered, self.epoch) = (next, self.epoch + 1);
+            let mut lowered = self.plans.get(&plan).and_then(|state| state.lowered);
+            if lowered.map(|it| it.0) != (wanted < recorded).then_some(wanted) {
+                self.enqueue_reserved(&plan);
+                lowered = (wanted < recorded).then_some((wanted, self.last_ticket));
+                self.plans.entry(plan.clone()).or_default().lowered = lowered;
+                self.epoch += 1;
             }
             let ticket = lowered.map_or(0, |(_, ticket)| ticket);
             self.drop_if_unused(&plan);
@@ -211,10 +215,12 @@ impl Book {
         for slot in Vec::from_iter(self.waiting.keys().copied()) {
             let (permit, waiting) = (self.refresh(documents, slot), &self.waiting[&slot]);
             let Some(least) = waiting.amounts.iter().min().copied() else { continue };
-            let is_open = permit.claim == 0 && permit.scarce.is_some_and(|free| free < least);
-            if waiting.sum > permit.headroom
+            let reserved = self.reserved(slot);
+            let is_open =
+                permit.claim <= reserved && permit.scarce.is_some_and(|free| free < least);
+            if waiting.sum > permit.headroom.saturating_sub(reserved)
                 && self.asks_in_report(slot)
-                && permit.obtainable >= Some(least)
+                && permit.obtainable >= Some(least.saturating_add(reserved))
                 && (is_regular || !is_open || !waiting.has_asked)
             {
                 chosen.insert(self.enqueue(slot));
@@ -255,16 +261,18 @@ impl Book {
         let mut need = Need { allowance, ..Need::default() };
         let tally = &mut self.tallies[slot];
         if let Some(waiting) = self.waiting.get_mut(&slot) {
-            (need.wanted, waiting.has_asked) = (waiting.sum, true);
-            need.least = waiting.amounts.iter().min().copied().unwrap_or(0);
+            let least = waiting.amounts.iter().min().copied().unwrap_or(0);
+            (need.wanted, waiting.has_asked) = (waiting.sum.saturating_add(tally.reserved), true);
+            need.least = least.saturating_add(tally.reserved);
         }
         if tally.gives_up
             || self.is_leaving && permit.claim != allowance
             || permit.scarce.is_some()
             || asks && need.wanted > permit.headroom
+            || tally.reserved > permit.headroom
         {
             let usable = if permit.headroom < need.least { 0 } else { permit.headroom };
-            need.keeps = Some(usable.min(need.wanted));
+            need.keeps = Some(usable.min(need.wanted).max(tally.reserved));
         }
         tally.is_queued = false;
         let has_counts = !tally.unreported.is_empty();

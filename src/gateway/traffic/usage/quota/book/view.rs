@@ -92,7 +92,7 @@ impl Book {
         let slot = self.open(&UsagePlanId::new(plan), &ApiKeyId::new(key));
         self.invalidate(slot);
         let permit = self.refresh(documents, slot);
-        if permit.scarce.is_some() && permit.claim > 0 {
+        if permit.scarce.is_some() && permit.claim > self.reserved(slot) {
             let ticket = self.enqueue(slot);
             self.hurry(ticket);
         }
@@ -109,7 +109,8 @@ impl Book {
             if self.permit(slot).is_some() || reads.next().is_some() {
                 self.tallies[slot].users += 1;
                 let permit = self.refresh(documents, slot);
-                let is_idle = permit.claim > allowance && now - used > IDLE_LEASE;
+                let is_idle =
+                    permit.claim > allowance.max(self.reserved(slot)) && now - used > IDLE_LEASE;
                 if (is_idle || permit.is_needless) && self.tallies[slot].unreported.is_empty() {
                     self.tallies[slot].gives_up = is_idle;
                     self.enqueue(slot);
@@ -190,7 +191,8 @@ impl Book {
         let mut account = Account::read(documents, &terms, &tally.key).ok()?;
         let (position, claim) = (account.position(&terms), account.claim(&terms, self.seat));
         let waiting = self.waiting.get(&slot)?.sum;
-        let needed = total(&tally.unreported).saturating_add(waiting);
+        let needed =
+            total(&tally.unreported).saturating_add(tally.reserved).saturating_add(waiting);
         let room = position.available(claim).checked_sub(needed)?;
         if needed <= claim || account.is_scarce(position) || terms.today == 0 {
             return None;

@@ -20,6 +20,7 @@ use crate::usage::days::open_day;
 use crate::usage::host::Host;
 use crate::usage::report::Report;
 pub use admission::Denied;
+pub(crate) use admission::Unwritten;
 use turnpike_catalog::Documents;
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
 
@@ -32,6 +33,8 @@ const MAX_PACED: usize = 50;
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 /// Time without a receipt after which the node counts as cut off, on a local network.
 const CUT_OFF_AFTER: Duration = Duration::from_secs(2);
+/// Time that a node waits for the costs of its requests in flight before it gives up its seat.
+const RESERVES_WAIT: Duration = Duration::from_secs(2);
 /// Time that a start or a stop waits for each of its reports, and for all of them.
 const REPORT_TIMEOUTS: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(20));
 
@@ -187,6 +190,7 @@ impl<H: Host, J: Journal> Ledger<H, J> {
     /// whether the node has given up its seat.
     pub(crate) async fn suspend(&self) -> bool {
         self.book.lock().close();
+        let _ = timeout(RESERVES_WAIT, self.until(|book| book.reserves == 0)).await;
         let mut has_left = self.book.lock().has_left();
         // Without a majority, the next process would be bound by a last report that nobody can record.
         let within = CUT_OFF_AFTER + 2 * self.host.delay();
