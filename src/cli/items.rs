@@ -112,10 +112,9 @@ pub(super) fn table(columns: &[(&str, &str)], rows: &[Value], advice: &str) -> S
     }
     let cell = |row: &Value, pointer: &str| {
         let value = row.pointer(pointer).unwrap_or(&Value::Null);
-        let is_time =
-            ["created", "createdDate", "expires", "resets", "since", "start", "end", "lastUsed"]
-                .iter()
-                .any(|it| pointer.ends_with(it));
+        let is_time = ["created", "Date", "expires", "resets", "since", "start", "end", "lastUsed"]
+            .iter()
+            .any(|it| pointer.ends_with(it));
         if is_time { time(value) } else { output::cell(value) }
     };
     let cells = |row| columns.iter().map(|(_, pointer)| cell(row, pointer)).collect();

@@ -1,8 +1,8 @@
-//! `turnpike keys`: creates, lists and revokes API keys.
+//! `turnpike keys`: creates, lists, rotates and revokes API keys.
 
 use std::collections::HashMap;
 
-use anyhow::{Context, bail};
+use anyhow::{Context, anyhow, bail};
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
@@ -11,12 +11,15 @@ use super::items::{api_key, choose, table};
 use super::output::{self, Outcome, Output, Progress};
 use super::remote::Remote;
 use turnpike_import::all;
+use turnpike_model::duration;
 use turnpike_model::json::{items, text};
+use turnpike_model::rest::{EXPIRES_TAG, parse_expiry};
+use turnpike_observe::clock::{Clock, rfc3339};
 
 /// Maximum number of plans that an error names.
 const MAX_NAMED: usize = 20;
 
-/// Create, list and revoke API keys.
+/// Create, list, rotate and revoke API keys.
 #[derive(Args)]
 pub(super) struct Arguments {
     #[command(subcommand)]
@@ -37,6 +40,10 @@ enum Command {
         /// Usage plan ID, or plan name if it is unique [default: the only plan].
         #[arg(long)]
         plan: Option<String>,
+        /// End the key's access after a duration such as 90d, at the start of a day in UTC such as
+        /// 2027-06-30, or at a time such as 2027-06-30T12:00:00Z [default: never].
+        #[arg(long, value_name = "WHEN", value_parser = expiry)]
+        expires: Option<i64>,
     },
     /// List keys with their usage plans. A portal customer's own keys use that customer's plans.
     List {
@@ -47,10 +54,21 @@ enum Command {
         #[arg(long)]
         show_values: bool,
     },
+    /// Give a key a new value, and print it. Both values share the key's quota, rate and usage.
+    Rotate {
+        /// Key ID, or key name if it is unique.
+        key: String,
+        /// How long the old value continues to work, up to 90d. With 0, it stops at once.
+        #[arg(long, value_name = "DURATION", default_value = "24h", value_parser = grace)]
+        grace: u64,
+    },
     /// Disable a key on all nodes. Usage reports still include it.
     Revoke {
         /// Key ID, or key name if it is unique.
         key: String,
+        /// Keep the key and its current value, and end only the grace period of its old values.
+        #[arg(long)]
+        former_values: bool,
     },
 }
 
@@ -58,13 +76,42 @@ impl Arguments {
     pub(super) async fn run(&self) -> anyhow::Result<()> {
         let remote = &self.admin.remote()?;
         let (json, text) = match &self.command {
-            Command::Create { name, plan } => create(remote, name, plan.as_deref()).await,
+            Command::Create { name, plan, expires } => {
+                create(remote, name, plan.as_deref(), *expires).await
+            }
             Command::List { plan, show_values } => {
                 list(remote, plan.as_deref(), *show_values).await
             }
-            Command::Revoke { key } => revoke(remote, key).await,
+            Command::Rotate { key, grace } => rotate(remote, key, *grace).await,
+            Command::Revoke { key, former_values: true } => end_grace(remote, key).await,
+            Command::Revoke { key, former_values: false } => revoke(remote, key).await,
         }?;
         self.output.print(&json, text)
+    }
+}
+
+/// Reads a duration in seconds. A plain number could be meant as hours or days, so it must be zero.
+fn grace(text: &str) -> Result<u64, String> {
+    let seconds =
+        duration::seconds(text).filter(|_| text == "0" || text.ends_with(char::is_alphabetic));
+    seconds.ok_or_else(|| "expected 0, or a duration such as 30m, 24h or 7d".to_owned())
+}
+
+/// Reads a future time, in seconds since 1970.
+fn expiry(text: &str) -> Result<i64, String> {
+    let now = Clock::system().seconds();
+    let after = grace(text).ok().and_then(|seconds| now.checked_add_unsigned(seconds));
+    let time =
+        after.or_else(|| parse_expiry(text)).or_else(|| parse_expiry(&format!("{text}T00:00:00Z")));
+    // A time after the year 9999 cannot be written.
+    match time.filter(|time| parse_expiry(&rfc3339(*time)) == Some(*time)) {
+        Some(time) if time > now => Ok(time),
+        Some(time) => Err(format!("expected a time in the future, but this is {}", rfc3339(time))),
+        None => {
+            Err("expected a duration such as 90d, a date such as 2027-06-30, or a time such as \
+                     2027-06-30T12:00:00Z"
+                .to_owned())
+        }
     }
 }
 
@@ -83,19 +130,29 @@ fn choose_plan(plans: &[Value], wanted: Option<&str>) -> anyhow::Result<String> 
     })
 }
 
-async fn create(remote: &Remote, name: &str, plan: Option<&str>) -> Outcome {
+async fn create(remote: &Remote, name: &str, plan: Option<&str>, expires: Option<i64>) -> Outcome {
     let plan = choose_plan(&all(remote, "/usageplans?", "item").await?, plan)?;
-    let body = json!({"name": name, "enabled": true});
+    let mut body = json!({"name": name, "enabled": true});
+    if let Some(expires) = expires {
+        body["tags"] = json!({EXPIRES_TAG: rfc3339(expires)});
+    }
     let mut key = remote.call("POST", "/apikeys", Some(body)).await?;
     let id = text(&key["id"]);
     let member = json!({"keyId": id, "keyType": "API_KEY"});
-    if let Err(error) = remote.call("POST", &format!("/usageplans/{plan}/keys"), Some(member)).await
-    {
+    // An earlier release stores the tag, and ignores it.
+    let joined = match expires.is_some() && key["expirationDate"].is_null() {
+        true => Err(anyhow!("keys of this release cannot expire; upgrade the cluster to 0.5.0")),
+        false => remote.call("POST", &format!("/usageplans/{plan}/keys"), Some(member)).await,
+    };
+    if let Err(error) = joined {
         // A key without a plan is of no use. The first error is the one to report.
         let _ = remote.call("DELETE", &format!("/apikeys/{id}"), None).await;
         return Err(error.context(format!("can't add a key to the usage plan {plan}")));
     }
     output::mention(format!("created the key {id} in usage plan {plan}; send it in x-api-key"));
+    if let Some(expires) = expires {
+        output::mention(format!("it expires at {}", rfc3339(expires)));
+    }
     key["usagePlanIds"] = json!([plan]);
     let value = text(&key["value"]).to_owned();
     Ok((key, value))
@@ -131,9 +188,36 @@ async fn list(remote: &Remote, plan: Option<&str>, shows_values: bool) -> Outcom
         ("CUSTOMER", "/customerId"),
         ("CREATED", "/createdDate"),
     ];
+    for column in [("EXPIRES", "/expirationDate"), ("OLD VALUE UNTIL", "/graceEndDate")] {
+        columns.extend(keys.iter().any(|key| key.pointer(column.1).is_some()).then_some(column));
+    }
     columns.extend(shows_values.then_some(("VALUE", "/value")));
     let text = table(&columns, &keys, "no keys; create one with `turnpike keys create NAME`");
     Ok((json!({"keys": keys}), text))
+}
+
+async fn rotate(remote: &Remote, key: &str, grace: u64) -> Outcome {
+    let id = api_key(remote, key).await?;
+    let (path, body) = (format!("/_turnpike/keys/{id}/rotation"), json!({"graceSeconds": grace}));
+    let key = remote.call("POST", &path, Some(body)).await?;
+    output::mention(match key["graceEndDate"].as_i64() {
+        Some(end) => format!("rotated the key {id}; the old value works until {}", rfc3339(end)),
+        None => format!("rotated the key {id}; the old value no longer works"),
+    });
+    if key["enabled"] == false {
+        output::mention(format!(
+            "the key is disabled; to enable it, run `aws apigateway update-api-key --api-key {id} \
+             --patch-operations op=replace,path=/enabled,value=true`"
+        ));
+    }
+    let value = text(&key["value"]).to_owned();
+    Ok((key, value))
+}
+
+async fn end_grace(remote: &Remote, key: &str) -> Outcome {
+    let id = api_key(remote, key).await?;
+    let key = remote.call("DELETE", &format!("/_turnpike/keys/{id}/rotation"), None).await?;
+    Ok((key, format!("only the current value of the key {id} works")))
 }
 
 async fn revoke(remote: &Remote, key: &str) -> Outcome {

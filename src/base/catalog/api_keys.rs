@@ -3,7 +3,7 @@
 
 use super::{Catalog, Documents, Edit, EncodedDocument, Error, Stored, keys};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
-use turnpike_model::rest::{ApiKey, ApiStage, UsagePlan, UsagePlanKey};
+use turnpike_model::rest::{ApiKey, ApiStage, FormerValue, UsagePlan, UsagePlanKey};
 
 /// The reason why an API key cannot join a usage plan.
 #[derive(Debug)]
@@ -40,6 +40,7 @@ impl Catalog {
     pub fn delete_api_key(&self, found: &Stored<ApiKey>) -> Result<Edit, Error> {
         let ApiKey { id, plans, value, .. } = &found.value;
         let mut edit = Edit::new().delete(&keys::api_key(id), found);
+        edit = edit.end_grace(&mut found.value.clone(), |_| true);
         edit = plans.iter().fold(edit, |edit, plan| edit.discard(&keys::usage_plan_key(plan, id)));
         if self.read(|documents| documents.exists(&keys::api_key_use(id))) {
             edit = edit.discard(&keys::api_key_use(id));
@@ -113,6 +114,12 @@ impl Edit {
     /// Records the key that joined a plan last. Edits that add stages to plans depend on it.
     pub fn joined_last(self, plan: &UsagePlanId, key: &ApiKeyId) -> Self {
         self.put(&keys::usage_plan_joined(plan), &Some(key.clone()))
+    }
+
+    /// Removes some former values from a key and from their index. The caller writes the key.
+    pub fn end_grace(self, key: &mut ApiKey, has_ended: impl Fn(&FormerValue) -> bool) -> Self {
+        let ended = key.former_values.extract_if(.., |former| has_ended(former));
+        ended.fold(self, |edit, it| edit.discard(&keys::api_key_by_former_value(&it.fingerprint)))
     }
 
     /// Removes a key from a plan, and updates `key.plans`. The caller writes the key.

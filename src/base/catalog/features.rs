@@ -77,6 +77,7 @@ features! {
     5 {
         BEHAVIOR_0_5 = "the behavior version 0.5",
         DRIFT_REVERSAL = "updates that revert drift",
+        KEY_ROTATION = "the rotation of API keys",
         LITERAL_PATHS = "the tag turnpike:paths",
         OWN_RESOURCES = "API files, ExactProperties and Turnpike's own resource types",
         PREFIXED_TAGS = "this name of a tag",

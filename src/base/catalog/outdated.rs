@@ -15,6 +15,7 @@ const PIECE: usize = 100;
 const PIECE_BYTES: usize = 4 << 20;
 
 /// A secret that is not encrypted with the current data key.
+#[expect(clippy::large_enum_variant, reason = "at most one piece of secrets is held at a time")]
 pub enum OutdatedSecret {
     /// A document that is a secret.
     Document(Key<Sealed>, Stored<Sealed>),

@@ -39,7 +39,7 @@ const KINDS: &[(&[&str], Fate)] = &[
     (&["clientcertificates", "domainaccess", "domainnames", "vpclinks", "vpclinksv2"], Handled),
     (&["portalproducts", "portals"], Handled),
     (&["apikeylinks", "portaldomains", "portalsites", "sales"], PartOf("portals")),
-    (&["apikeyvalues"], PartOf("apikeys")),
+    (&["apikeyformervalues", "apikeyvalues"], PartOf("apikeys")),
     (&["balancertags"], PartOf("balancers/groups")),
     (&["origins"], PartOf("restapis")),
     (&["alarms"], Listed("alarms")),

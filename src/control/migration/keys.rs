@@ -33,6 +33,10 @@ const PORTAL_TAG: &str = "turnpike:portal";
 struct Key {
     members: Value,
     value: String,
+    /// The time of the last rotation.
+    rotated: Option<i64>,
+    /// Whether a value from before a rotation still works.
+    is_in_grace: bool,
 }
 
 /// Copies the keys of the moved plans and APIs, or all keys if all APIs move. Deletes the copies of
@@ -106,25 +110,29 @@ async fn read(side: &Side, plans: &BTreeSet<String>) -> Result<BTreeMap<String, 
     Ok(all)
 }
 
-fn normalized(key: Value) -> Key {
+fn normalized(mut key: Value) -> Key {
+    let rotated = take(&mut key, "rotationDate").as_i64();
+    let is_in_grace = !take(&mut key, "graceEndDate").is_null();
+    // The expiry moves with the tags.
+    take(&mut key, "expirationDate");
     let mut members = API_KEY.known(key);
     remove_system_tags(members.get_mut("tags"));
     crate::apis::normalize_creation_time(&mut members);
     members["plans"] = json!([]);
-    Key { value: text(&take(&mut members, "value")).to_owned(), members }
+    Key { value: text(&take(&mut members, "value")).to_owned(), members, rotated, is_in_grace }
 }
 
-async fn sync(run: &Run<'_>, id: String, source: Key, target: Option<Key>) -> Result<()> {
+async fn sync(run: &Run<'_>, id: String, mut source: Key, mut target: Option<Key>) -> Result<()> {
     let has_other_value = target.as_ref().is_some_and(|target| target.value != source.value);
-    let mut target = target.map(|target| target.members);
-    // If the description differs too, the record tells which side has changed the key.
-    let needs_mark =
-        |it: &&mut Value| has_other_value && it["description"] == source.members["description"];
-    if let Some(target) = target.as_mut().filter(needs_mark) {
-        target["value"] = "another value".into();
+    if let Some(target) = target.as_mut().filter(|_| has_other_value) {
+        mark_changed_value(&mut source, target);
     }
     let name = text(&source.members["name"]).replace(&source.value, "…");
-    let mut item = Item::new(KIND, &id, &name, source.members, target);
+    let mut item = Item::new(KIND, &id, &name, source.members, target.map(|it| it.members));
+    if source.is_in_grace {
+        let message = "The key was rotated, and its old value works only at the source.";
+        item.report(Level::Warning, message, "Move its callers when they use the new value.");
+    }
     // An interruption can leave a key without its plans. Its record is missing then.
     let is_unfinished = |target: &Value| {
         crate::compare::is_same(
@@ -163,6 +171,16 @@ async fn sync(run: &Run<'_>, id: String, source: Key, target: Option<Key>) -> Re
     .map(drop)
 }
 
+/// Changes the members of the side that has changed a key's value, because records have no values.
+fn mark_changed_value(source: &mut Key, target: &mut Key) {
+    if source.rotated > target.rotated {
+        source.members["value"] = format!("rotated at {}", json!(source.rotated)).into();
+    } else if target.members["description"] == source.members["description"] {
+        // If the description differs too, the record already tells which side has changed the key.
+        target.members["value"] = "another value".into();
+    }
+}
+
 async fn write(run: &Run<'_>, item: &Item, value: &str, has_other_value: bool) -> Result<Value> {
     let (path, source) = (format!("/apikeys/{}", item.id), &item.source);
     if has_other_value {
@@ -182,7 +200,8 @@ async fn write(run: &Run<'_>, item: &Item, value: &str, has_other_value: bool) -
         }
     };
     let mut plans = items(&present["plans"]).to_vec();
-    if !crate::compare::is_same("", &without(source, &["plans"]), &without(&present, &["plans"])) {
+    let settings = |key: &Value| without(key, &["plans", "value"]);
+    if !crate::compare::is_same("", &settings(source), &settings(&present)) {
         let mut patch = Patch::new(source, &present);
         patch.scalars("name description customerId enabled");
         patch.set("stageKeys", |stage| ("stages".to_owned(), stage.into()));
@@ -209,6 +228,9 @@ async fn write(run: &Run<'_>, item: &Item, value: &str, has_other_value: bool) -
     }
     plans.sort_by(|a, b| text(a).cmp(text(b)));
     present["plans"] = plans.into();
+    if let Some(mark) = source.get("value") {
+        present["value"] = mark.clone();
+    }
     Ok(present)
 }
 

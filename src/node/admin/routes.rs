@@ -190,6 +190,14 @@ pub(super) const ROUTES: &[Route] = &[
         Box::pin(apigateway::usage_report(&it.shared.control, &it.call, it.name("plan")))
     })),
 
+    // The response has the key's new value, so the permission to update keys does not suffice.
+    Signed(Post, "/_turnpike/keys/{id}/rotation", Audited("RotateApiKey"), Buffered(|it| {
+        Box::pin(apigateway::rotate_api_key(&it.shared.control, &it.call, it.name("id")))
+    })),
+    Signed(Delete, "/_turnpike/keys/{id}/rotation", Audited("RotateApiKey"), Buffered(|it| {
+        Box::pin(apigateway::end_key_grace(&it.shared.control, &it.call, it.name("id")))
+    })),
+
     Signed(Get, "/_turnpike/rollouts", DEPLOYMENTS,
         Buffered(|it| Box::pin(deployments::recent_rollouts(it)))),
     Signed(Get, "/_turnpike/rollouts/{api}/{stage}", DEPLOYMENTS,

@@ -67,6 +67,12 @@ impl Sales {
         .await
     }
 
+    /// Whether a key only holds a customer's subscriptions, so that nobody may learn its value.
+    pub fn is_hidden_key(&self, id: &ApiKeyId) -> Result<bool> {
+        let account = self.indexed_account(&keys::account_owner(id))?;
+        Ok(account.is_some_and(|account| !account.record.holds_account_key))
+    }
+
     fn obstacle(&self, account: &Account, key: &ApiKey) -> Result<Option<&'static str>> {
         let has_owner = self.catalog.read(|all| {
             all.exists(&keys::account_owner::<Owner>(&key.id))
@@ -108,10 +114,11 @@ impl Sales {
         let value = self.catalog.seal_value(&secret);
         // A migration compares no values, and notices the change by the description.
         let description = Some(ACCOUNT_KEY_DESCRIPTION.to_owned());
-        let key =
+        let mut key =
             ApiKey { value, description, updated: self.clock.seconds(), ..found.value.clone() };
         account.record.holds_account_key = false;
         let mut edit = Edit::new()
+            .end_grace(&mut key, |_| true)
             .update(&keys::api_key(&key.id), found, &key)
             .create(&index(&secret), &key.id);
         if let Some(heir) = heir {

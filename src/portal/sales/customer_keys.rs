@@ -186,7 +186,7 @@ impl Sales {
         Ok(CustomerKey {
             id: key.id.clone(),
             name: key.name.clone().unwrap_or_default(),
-            enabled: key.enabled,
+            enabled: key.enabled && !key.has_expired(self.clock.seconds()),
             created: key.created,
             expires: link.expires,
             last_used: self.value(&keys::api_key_use(&key.id))?.map(|used| used.time),

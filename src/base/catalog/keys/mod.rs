@@ -57,6 +57,7 @@
 //! | `restapis/{api}/stages/{stage}` | a stage |
 //! | `restapis/{api}/usageplans/{stage}:{plan}` | the id of a usage plan that includes the stage, for APIs of both versions |
 //! | `apikeys/{key}` | an API key, its value sealed |
+//! | `apikeyformervalues/{fingerprint}` | the id of the API key that had this value before a rotation |
 //! | `apikeylinks/{key}` | the account key whose plans an API key uses, and the key's expiry |
 //! | `apikeyuses/{key}` | the last use of a portal customer's API key |
 //! | `apikeyvalues/{fingerprint}` | the id of the API key that has this value, a unique index |

@@ -3,9 +3,20 @@
 use rand::Rng;
 use rand::distr::Alphanumeric;
 use serde::{Deserialize, Serialize};
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
 
 use super::Strings;
+use crate::active_tags::{ActiveTags, Tagged, tagged};
 use crate::id::{ApiKeyId, UsagePlanId};
+
+/// The tag of an API key with the time at which the key stops working.
+pub const EXPIRES_TAG: &str = "turnpike:expires";
+
+/// Reads the value of [`EXPIRES_TAG`], a time in the format of RFC 3339, as seconds since 1970.
+pub fn parse_expiry(text: &str) -> Option<i64> {
+    OffsetDateTime::parse(text, &Rfc3339).ok().map(OffsetDateTime::unix_timestamp)
+}
 
 /// An API key.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -37,6 +48,15 @@ pub struct ApiKey {
     /// Tags.
     #[serde(default, skip_serializing_if = "Strings::is_empty")]
     pub tags: Strings,
+    /// The newer names among the tags that act.
+    #[serde(default, skip_serializing_if = "ActiveTags::is_empty")]
+    pub active_tags: ActiveTags,
+    /// The time of the last rotation, in seconds since 1970.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rotated: Option<i64>,
+    /// The values that rotations have replaced, oldest first. Their grace periods may have ended.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub former_values: Vec<FormerValue>,
     /// Usage plans to which it was added. It may have been removed since: the plans' documents are
     /// authoritative.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -44,6 +64,17 @@ pub struct ApiKey {
     /// The value that callers send, encrypted by the catalog.
     #[serde(default, skip_serializing_if = "SealedValue::is_of_the_cluster")]
     pub value: SealedValue,
+}
+
+tagged!(ApiKey);
+
+/// A value that a key had before a rotation.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct FormerValue {
+    /// The value's fingerprint. The value itself is not kept.
+    pub fingerprint: String,
+    /// The time at which the value stops working, in seconds since 1970.
+    pub expires: i64,
 }
 
 impl ApiKey {
@@ -65,9 +96,27 @@ impl ApiKey {
             stage_keys: Vec::new(),
             labels: Vec::new(),
             tags: Strings::new(),
+            active_tags: ActiveTags::default(),
+            rotated: None,
+            former_values: Vec::new(),
             plans: Vec::new(),
             value: SealedValue::default(),
         }
+    }
+
+    /// The time at which the key stops working, in seconds since 1970.
+    pub fn expires(&self) -> Option<i64> {
+        parse_expiry(self.tag(EXPIRES_TAG)?)
+    }
+
+    /// Whether the key has stopped working at `now`.
+    pub fn has_expired(&self, now: i64) -> bool {
+        self.expires().is_some_and(|expires| expires <= now)
+    }
+
+    /// The time until which a former value works, if that is after `now`.
+    pub fn grace_ends(&self, now: i64) -> Option<i64> {
+        self.former_values.iter().map(|former| former.expires).max().filter(|end| *end > now)
     }
 
     /// Generates an unguessable value of letters and digits.

@@ -32,7 +32,7 @@ mod vpc_link;
 pub use access_association::AccessAssociation;
 pub use account::Account;
 pub use api::{ApiKeySource, Endpoint, EndpointAccessMode, EndpointType, IpAddressType, RestApi};
-pub use api_key::{ApiKey, KeyLink, KeyUse, SealedValue};
+pub use api_key::{ApiKey, EXPIRES_TAG, FormerValue, KeyLink, KeyUse, SealedValue, parse_expiry};
 pub use authorizer::{Authorizer, AuthorizerType, ClaimRule, JwtConfiguration, JwtIssuer};
 pub use base_path_mapping::BasePathMapping;
 pub use canary::{Canary, Mirror, ROLLOUT_TAG, Served, Trial};

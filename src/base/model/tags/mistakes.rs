@@ -93,7 +93,7 @@ fn meant(key: &str, value: &str) -> Option<&'static Tag> {
     };
     // Without the prefix, a word such as `path` or `tracking` is suspect only with a fitting value.
     let has_fitting_value = match tag.values {
-        TagValues::Text => false,
+        TagValues::Text | TagValues::Time => false,
         TagValues::OneOf(words) => {
             words.contains(&value) || likely(value, words.to_vec()).is_some()
         }

@@ -9,7 +9,7 @@ mod table;
 pub use crate::active_tags::{ActiveTags, PREFIX, Tagged};
 use crate::cost::{COST_TAG, Cost, cost_tags};
 use crate::http::{self, Protocol, ResponseCache};
-use crate::rest::{Sticky, Strings, UsageIdentifier};
+use crate::rest::{Sticky, Strings, UsageIdentifier, parse_expiry};
 use crate::transparent::is_credential_header;
 pub use mistakes::{TagMistake, mistakes};
 pub use table::{
@@ -72,6 +72,8 @@ pub enum TagValues {
     Header,
     /// A [`Cost`]. An API has one such tag for each route, whose key ends the tag's name.
     Cost,
+    /// A time in the format of RFC 3339.
+    Time,
     /// Any string.
     Text,
     /// Turnpike sets the tag to mark a resource.
@@ -188,6 +190,7 @@ impl Tag {
             TagValues::Cache => ResponseCache::parse(value).is_ok(),
             TagValues::Origins => !value.trim().is_empty() && words.all(http::Cors::is_page_origin),
             TagValues::Header => is_credential_header(value),
+            TagValues::Time => parse_expiry(value).is_some(),
             TagValues::Cost => Cost::parse(value).is_ok(),
             TagValues::Plan | TagValues::Text | TagValues::Mark => true,
         }

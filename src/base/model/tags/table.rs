@@ -18,8 +18,8 @@ use crate::portal_site::{ADDRESS_TAG, STAGE_TAG};
 use crate::readings::{LITERAL, PATHS_TAG};
 use crate::rest::behavior::{BEHAVIOR_TAG, BehaviorVersion};
 use crate::rest::{
-    MAX_HOLDERS, RATE_LIMIT_HEADERS_TAG, ROLLOUT_TAG, STICKY_TAG, Sticky, TOKEN_HOLDERS_TAG,
-    TransferMode, USAGE_IDENTIFIER_TAG,
+    EXPIRES_TAG, MAX_HOLDERS, RATE_LIMIT_HEADERS_TAG, ROLLOUT_TAG, STICKY_TAG, Sticky,
+    TOKEN_HOLDERS_TAG, TransferMode, USAGE_IDENTIFIER_TAG,
 };
 use crate::sampling::TRACING_TAG;
 use crate::transparent::{
@@ -315,6 +315,17 @@ pub static TAGS: &[Tag] = &[
         expected: "the maximum number of API keys in the usage plan, from 1 to 100000",
         purpose: "Enrolls the holders of tokens who have no plan.",
         section: "authorizers.md#usage-plans-for-token-holders",
+        ..MARK
+    },
+    Tag {
+        name: EXPIRES_TAG,
+        naming: New,
+        label: "Expires",
+        holders: &[ApiKey],
+        values: TagValues::Time,
+        expected: "a time such as 2027-06-30T00:00:00Z. For no limit, remove the tag",
+        purpose: "Ends the key's access at this time.",
+        section: "usage-plans.md#replace-a-key",
         ..MARK
     },
     Tag {

@@ -42,7 +42,7 @@ impl Target<'_> {
         let now = self.control.clock.seconds();
         // Ids are never values any more: there is nothing to choose.
         body.boolean("generateDistinctId")?;
-        let key = ApiKey {
+        let mut key = ApiKey {
             id: self.new_id(ApiKeyId::random(), ApiKeyId::new, keys::api_key)?,
             name: name(body.text("name")?)?,
             description: description(body.text("description")?)?,
@@ -53,10 +53,13 @@ impl Target<'_> {
             stage_keys: self.stage_keys()?,
             labels: Vec::new(),
             tags: super::tagging::read(body)?,
+            active_tags: Default::default(),
+            rotated: None,
+            former_values: Vec::new(),
             plans: Vec::new(),
             value: SealedValue::default(),
         };
-        own_tags::admit_new(self.control, TagHolder::ApiKey, &key.tags).await?;
+        key.active_tags = own_tags::admit_new(self.control, TagHolder::ApiKey, &key.tags).await?;
         let value = match body.non_empty("value")? {
             Some(value) => checked_value(value, MIN_VALUE)?,
             None => ApiKey::random_value(),
@@ -72,7 +75,7 @@ impl Target<'_> {
         })?;
         self.commit(edit.and(self.control.catalog.create_api_key(&key, &value))).await?;
         let value = HolderValue::shown(&value).to_owned();
-        Ok(Answer::json(201, members(&key, Some(value), Shown::UnlessEmpty)))
+        Ok(Answer::json(201, self.key_members(&key, Some(value), Shown::UnlessEmpty)))
     }
 
     /// `stageKeys`, as they are shown: `{api}/{stage}`.
@@ -117,7 +120,7 @@ impl Target<'_> {
             if with_values && value.is_none() {
                 warnings.push(unreadable(&key.id));
             }
-            items.push(members(key, value, Shown::UnlessEmpty).into());
+            items.push(self.key_members(key, value, Shown::UnlessEmpty).into());
         }
         let list =
             Members::new().set("item", serde_json::Value::Array(items)).some("position", position);
@@ -134,7 +137,7 @@ impl Target<'_> {
             }
             _ => None,
         };
-        Ok(Answer::json(200, members(&found.value, value, Shown::Always)))
+        Ok(Answer::json(200, self.key_members(&found.value, value, Shown::Always)))
     }
 
     /// Never changes the value. Every node knows the change when the call is answered: a key that
@@ -146,7 +149,7 @@ impl Target<'_> {
             && self.with_sales(async |sales| sales.revoke_account_key(&key).await).await?
         {
             let found = self.read(|documents| find(documents, &key))?;
-            return Ok(Answer::json(200, members(&found.value, None, Shown::Always)));
+            return Ok(Answer::json(200, self.key_members(&found.value, None, Shown::Always)));
         }
         let (found, mut changed, edit) = self.read(|documents| {
             let found = find(documents, &key)?;
@@ -162,7 +165,7 @@ impl Target<'_> {
             let edit = edit.update(&keys::api_key(&key), &found, &changed);
             self.publish(edit.and(self.customer_change(&found.value, Some(&changed))?)).await?;
         }
-        Ok(Answer::json(200, members(&changed, None, Shown::Always)))
+        Ok(Answer::json(200, self.key_members(&changed, None, Shown::Always)))
     }
 
     /// Takes the key out of its plans and frees its value for another key. No node lets it in when
@@ -274,6 +277,16 @@ fn patch(key: &mut ApiKey, operation: &Operation) -> Result<(), Error> {
         _ => return Err(any_of(operation, PATHS)),
     }
     Ok(())
+}
+
+impl Target<'_> {
+    /// A key in a response. AWS's clients ignore the last three members.
+    pub(super) fn key_members(&self, key: &ApiKey, value: Option<String>, tags: Shown) -> Members {
+        members(key, value, tags)
+            .some("expirationDate", key.expires())
+            .some("rotationDate", key.rotated)
+            .some("graceEndDate", key.grace_ends(self.control.clock.seconds()))
+    }
 }
 
 fn members(key: &ApiKey, value: Option<String>, tags: Shown) -> Members {

@@ -9,6 +9,7 @@ mod account;
 mod api;
 mod api_key_file;
 mod api_key_import;
+mod api_key_rotation;
 mod api_key_values;
 mod api_keys;
 pub(crate) mod authorizers;
@@ -75,6 +76,7 @@ use turnpike_identity::sigv4;
 use turnpike_model::id::{ApiId, ResourceId};
 use turnpike_model::rest::{Method, Resource, RestApi, Verb};
 
+pub use api_key_rotation::{end_key_grace, rotate_api_key};
 pub use exports::documentation_page;
 pub use stage_variables::check as check_stage_variables;
 pub use trust_stores::trust_store;

@@ -12,8 +12,8 @@ use turnpike_control::wire::{Answer, Error, Members, Page};
 use turnpike_model::arn::{self, Taggable};
 use turnpike_model::cost::Measure;
 use turnpike_model::id::UsagePlanId;
-use turnpike_model::rest::Strings;
 use turnpike_model::rest::behavior::BehaviorVersion;
+use turnpike_model::rest::{EXPIRES_TAG, Strings};
 use turnpike_model::tags::{ActiveTags, TagHolder, Tagged as TaggedResource};
 
 /// The tags of something that was found, and the edit that gives it others.
@@ -115,8 +115,13 @@ impl Target<'_> {
             if let Taggable::UsagePlan(plan) = &thing {
                 self.warn_of_new_measure(plan, &before, &(&tags, &active));
             }
+            let affects_requests = match holder {
+                TagHolder::ApiKey => before.tag(EXPIRES_TAG) != (&tags, &active).tag(EXPIRES_TAG),
+                TagHolder::Product | TagHolder::Other => false,
+                _ => true,
+            };
             let index = self.commit((found.retag)(tags, active)).await?;
-            if ![TagHolder::ApiKey, TagHolder::Product, TagHolder::Other].contains(&holder) {
+            if affects_requests {
                 self.control.settle(index).await;
             }
             if let Taggable::UsagePlan(plan) = &thing {
@@ -199,7 +204,7 @@ impl Target<'_> {
             // The stage of a function URL has no API.
             Taggable::ApiStage(api, _) if !all.exists(&keys::api(api)) => (None, no_stage),
             Taggable::ApiStage(api, stage) => (active!(all, keys::api_stage(api, stage)), no_stage),
-            Taggable::ApiKey(key) => (plain!(all, keys::api_key(key)), api_keys::MISSING),
+            Taggable::ApiKey(key) => (active!(all, keys::api_key(key)), api_keys::MISSING),
             Taggable::UsagePlan(id) => (active!(all, keys::usage_plan(id)), usage_plans::MISSING),
             Taggable::ClientCertificate(id) => {
                 (plain!(all, keys::client_certificate(id)), client_certificates::MISSING)

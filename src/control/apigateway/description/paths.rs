@@ -12,11 +12,15 @@ use crate::openapi::annotations::fields::{PATH_TEXTS, pick};
 use crate::openapi::annotations::{Converter, concrete};
 use crate::openapi::dialect::operation_key;
 use turnpike_model::annotations::AnnotatedOperation;
+use turnpike_model::cost::{Cost, Costs};
 use turnpike_model::http::RouteKey;
+use turnpike_model::json::take;
 use turnpike_model::rest::{LocationType, Method, Verb};
 
 /// The member of an operation with its path at the gateway, if the document shows another path.
 pub(crate) const GATEWAY_PATH: &str = "x-turnpike-gateway-path";
+/// The member of an operation with its fixed `units`, or with the `reserve` of a reported cost.
+const COST: &str = "x-turnpike-cost";
 
 /// Describes all methods: imported ones in their document's order, then the others by path.
 pub(super) fn describe(
@@ -29,6 +33,7 @@ pub(super) fn describe(
     let validators: HashSet<&str> = validators.map(|validator| validator.id.as_str()).collect();
     let gateway_paths: HashSet<&str> = source.view.resources.iter().map(|it| &*it.path).collect();
     let (mut paths, mut ids) = (Map::new(), HashSet::new());
+    let costs = Costs::of(&source.view.api);
     for (path, method, imported) in methods(source) {
         let key = operation_key(method.verb);
         let is_free = |original: &&str| {
@@ -59,6 +64,11 @@ pub(super) fn describe(
         let requirements = security.requirements(method, backend);
         if !requirements.is_empty() {
             operation["security"] = requirements.into();
+        }
+        match costs.get(method.verb, path).filter(|_| method.api_key_required) {
+            Some(Cost::Fixed(units)) => operation[COST] = json!({"units": units}),
+            Some(Cost::Reported { reserve, .. }) => operation[COST] = json!({"reserve": reserve}),
+            None => drop(take(&mut operation, COST)),
         }
         if original.is_some() {
             operation[GATEWAY_PATH] = path.into();

@@ -35,7 +35,7 @@ const PARTICIPLES: &str = "Add=added|Associate=associated|Attach=attached|Build=
     Disable=disabled|Disassociate=disassociated|Drain=drained|\
     Edit=updated|Enable=enabled|Flush=flushed|Generate=generated|Import=imported|Pause=paused|\
     Promote=promoted|Publish=published|Reimport=reimported|Remove=removed|Replace=replaced|\
-    Request=requested|Reset=reset|Resume=resumed|Roll=rolled|Send=sent|Set=set|Start=started|\
+    Request=requested|Reset=reset|Resume=resumed|Roll=rolled|Rotate=rotated|Send=sent|Set=set|Start=started|\
     Upload=uploaded|Approve=approved|End=ended|Offer=offered|Reject=rejected|Suspend=suspended|\
     Withdraw=withdrawn";
 

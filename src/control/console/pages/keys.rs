@@ -24,6 +24,7 @@ const KEYS: Collection<'_> = Collection {
         Text("Enabled", "enabled"),
         Text("Description", "description"),
         Time("Created", "createdDate"),
+        Time("Expires", "expirationDate"),
     ],
     advice: "No API keys found. Create one for each caller, and add it to a usage plan.",
 };
@@ -48,6 +49,7 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
         Form::new("value", "Show value", GET).with(json!({"apiKey": id, "includeValue": true}));
     let value = value.about("Callers send this value in the x-api-key header.");
     page.inline("Value", value.show(|_, key| view::copyable(key.str("value"))));
+    rotation(&mut page, id, &key);
     let is_open = visit.query("do") == "join";
     let all = if is_open { visit.options(PLANS, "id", "name").await } else { Vec::new() };
     let join = Form::new("join", "Add to usage plan", JOIN)
@@ -66,6 +68,42 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
     page.part("Usage plans", vec![join], table);
     tags::add(&mut page, "/apikeys/{id}", TagHolder::ApiKey, &key);
     Ok(page)
+}
+
+/// Adds the forms that give a key a new value, and that end the grace period of its old values.
+fn rotation(page: &mut Page<'_>, id: &str, key: &Value) {
+    let rotate = "turnpike RotateApiKey POST /_turnpike/keys/{id}/rotation \
+                  | turnpike keys rotate {id} --grace {graceSeconds}s";
+    let grace = Choice.of("graceSeconds", "The old value stops working").required().preset("86400");
+    let grace =
+        grace.among("0=At once|3600=In an hour|86400=In a day|604800=In a week|2592000=In 30 days");
+    let rotate = Form::new("rotate", "Rotate key", rotate).with(json!({"id": id}));
+    let rotate = rotate
+        .about("The key gets a new value. Both values share its quota, rate limit and usage.")
+        .fields(vec![grace])
+        .plan(|mut call| {
+            call.input["graceSeconds"] = json!(call.input.text("graceSeconds").parse::<u32>().ok());
+            Ok(vec![call])
+        })
+        .show(|_, key| html! { p { "The new value is:" } (view::copyable(key.str("value"))) });
+    let mut forms = vec![rotate];
+    if !key["graceEndDate"].is_null() {
+        let end = "turnpike EndGracePeriod DELETE /_turnpike/keys/{id}/rotation \
+                   | turnpike keys revoke {id} --former-values";
+        let end = Form::new("grace", "End grace period", end).with(json!({"id": id}));
+        forms.push(end.about("Requests with an old value fail from now on."));
+    }
+    let stamp = |member: &str| key[member].as_i64().map(view::stamp);
+    let state = html! {
+        p {
+            @match stamp("rotationDate") {
+                Some(time) => { "The key was last rotated at " (time) "." }
+                None => "The key has its first value.",
+            }
+            @if let Some(end) = stamp("graceEndDate") { " An old value works until " (end) "." }
+        }
+    };
+    page.card("Rotation", forms, state);
 }
 
 async fn list(mut page: Page<'_>) -> Result<Page<'_>> {

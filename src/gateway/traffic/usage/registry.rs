@@ -127,7 +127,7 @@ impl PlanRegistry {
         stage: &StageName,
     ) -> Result<Option<Arc<KeyAccess>>, turnpike_catalog::Error> {
         let before = self.shared.changes.load(Ordering::Acquire);
-        let Some(Found { key, linked, plans, is_of_customer, customer }) =
+        let Some(Found { key, linked, plans, is_of_customer, customer, expires }) =
             find(&self.shared.ledger, value)?
         else {
             return Ok(None);
@@ -135,9 +135,10 @@ impl PlanRegistry {
         let Some((plan_key, limits)) = self.plan_key(&key, plans, api, stage)? else {
             return Ok(None);
         };
-        let link = linked.as_ref().map(|linked| (linked.id.clone(), key));
+        let link = linked.clone().map(|linked| (linked, key));
         let tracker = is_of_customer.then(|| UseTracker::new(&self.shared.uses));
-        let key = PresentedKey { value: HolderValue::shown(value), customer, linked, tracker };
+        let key =
+            PresentedKey { value: HolderValue::shown(value), customer, linked, expires, tracker };
         let access = plan_key.grant(limits, key, api, stage);
         // The link is noted after the grant, so a change that removes the note revokes the access.
         if let Some((linked, account)) = link {

@@ -14,7 +14,7 @@ use crate::markdown::{markdown, plain_text};
 use crate::samples::Call;
 use crate::schema::{Direction, Schema, resolve};
 use turnpike_model::json::{members, text};
-use turnpike_model::text::clip;
+use turnpike_model::text::{clip, counted};
 use turnpike_model::work::Meter;
 
 /// Maximum number of headers that are shown for one response.
@@ -39,6 +39,7 @@ impl Operation<'_> {
             (markdown(options.body.unwrap_or(self.description()), section.level + 1))
             (external_docs(self.definition))
             (section.security(&self.security()))
+            (section.cost(&self.definition["x-turnpike-cost"]))
             (section.parameters(self))
             (section.body(self))
             (section.responses(responses))
@@ -63,6 +64,19 @@ pub(super) fn base_url(document: &Value, options: &Options<'_>) -> String {
 }
 
 impl<'a> Section<'a> {
+    /// The units that a request costs, if the route has a cost of its own.
+    fn cost(&self, cost: &Value) -> Markup {
+        let units = |member: &str| Some(counted(cost[member].as_u64()?.try_into().ok()?, "unit"));
+        let sentence = match (units("units"), units("reserve")) {
+            (Some(units), _) => format!("a request costs {units}."),
+            (None, Some(units)) => format!(
+                "the cost depends on the response. A request needs {units} of remaining quota."
+            ),
+            (None, None) => return html! {},
+        };
+        self.part("Cost", html! { p { "In plans that count units, " (sentence) } })
+    }
+
     /// The parameters, under one heading for each location.
     pub(super) fn parameters(&self, operation: &Operation<'a>) -> Markup {
         html! {

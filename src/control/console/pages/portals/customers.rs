@@ -2,8 +2,7 @@
 
 use super::{NAME, admin, open, plan_field, read};
 use crate::pages::prelude::*;
-use crate::selling::has_units;
-use crate::selling::{add_label, usage_csv};
+use crate::selling::{add_label, has_units, usage_csv};
 
 const CUSTOMER: &str = "/portals/{portalId}/customers/{customerId}";
 const SUBSCRIPTION: &str = "~/customers/{customerId}/subscriptions/{plan}";

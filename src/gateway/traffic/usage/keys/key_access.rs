@@ -14,7 +14,7 @@ use crate::usage::quota::{Reserve, Slot};
 use crate::usage::rates::key_rates::{Exceeded, KeyRates, StageRates};
 use turnpike_model::cost::Measure;
 use turnpike_model::id::{ApiId, ApiKeyId, StageName, UsagePlanId};
-use turnpike_model::rest::{KeyLink, Verb};
+use turnpike_model::rest::Verb;
 
 /// A key in a plan, for as long as it is in use on this node.
 pub(crate) struct PlanKey {
@@ -35,7 +35,9 @@ pub struct KeyAccess {
     customer: Option<Box<str>>,
     rates: StageRates,
     reports_limits: bool,
-    linked: Option<LinkedKey>,
+    linked: Option<ApiKeyId>,
+    /// The time at which the value stops working, if the state is [`EXPIRING`].
+    expires: i64,
     tracker: Option<UseTracker>,
     /// [`REVOKED`], [`CURRENT`] or [`EXPIRING`]. Only the last state needs the clock.
     state: AtomicU8,
@@ -45,17 +47,13 @@ const REVOKED: u8 = 0;
 const CURRENT: u8 = 1;
 const EXPIRING: u8 = 2;
 
-/// A key that the caller presented, and whose requests count for its account key.
-pub(crate) struct LinkedKey {
-    pub(crate) id: ApiKeyId,
-    pub(crate) link: KeyLink,
-}
-
 /// The key that a caller presented, as a look-up has found it.
 pub(crate) struct PresentedKey<'v> {
     pub(crate) value: &'v str,
     pub(crate) customer: Option<String>,
-    pub(crate) linked: Option<LinkedKey>,
+    /// The key's ID, if its requests count for an account key.
+    pub(crate) linked: Option<ApiKeyId>,
+    pub(crate) expires: Option<i64>,
     pub(crate) tracker: Option<UseTracker>,
 }
 
@@ -80,8 +78,7 @@ impl PlanKey {
         api: &ApiId,
         stage: &StageName,
     ) -> Arc<KeyAccess> {
-        let PresentedKey { value, customer, linked, tracker } = key;
-        let expires = linked.as_ref().is_some_and(|key| key.link.expires.is_some());
+        let PresentedKey { value, customer, linked, expires, tracker } = key;
         let access = Arc::new(KeyAccess {
             plan_key: Arc::clone(self),
             value: value.to_owned(),
@@ -90,8 +87,9 @@ impl PlanKey {
             reports_limits: limits.plan.reports_limits(),
             limits,
             linked,
+            expires: expires.unwrap_or_default(),
             tracker,
-            state: AtomicU8::new(if expires { EXPIRING } else { CURRENT }),
+            state: AtomicU8::new(if expires.is_some() { EXPIRING } else { CURRENT }),
         });
         let mut granted = self.granted.lock();
         granted.retain(|access| access.strong_count() > 0);
@@ -130,7 +128,7 @@ impl Drop for PlanKey {
 impl KeyAccess {
     /// The ID of the key that the caller presented.
     pub fn id(&self) -> &str {
-        self.linked.as_ref().map_or(&self.plan_key.id, |key| &key.id).as_str()
+        self.linked.as_ref().unwrap_or(&self.plan_key.id).as_str()
     }
 
     /// The ID of the key whose quota the requests use.
@@ -168,8 +166,7 @@ impl KeyAccess {
 
     #[cold]
     fn has_expired(&self) -> bool {
-        let now = self.plan_key.ledger.calendar.seconds();
-        self.linked.as_ref().is_some_and(|key| key.link.has_expired(now))
+        self.expires <= self.plan_key.ledger.calendar.seconds()
     }
 
     pub(crate) fn revoke(&self) {
