@@ -11,8 +11,8 @@ use super::endpoint::Admin;
 use super::output;
 use super::remote::encoded;
 use turnpike_import::all;
-use turnpike_model::cost::Measure;
 use turnpike_model::json::{items, text};
+use turnpike_model::rest::Measure;
 use turnpike_observe::clock::Clock;
 
 const DATE: &[BorrowedFormatItem<'static>] = format_description!("[year]-[month]-[day]");

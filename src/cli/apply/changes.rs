@@ -105,7 +105,16 @@ impl<'a> Session<'a> {
         observation::count_requests(remote, &observed, &mut differences).await;
         let (portal, former) = (api.file().portal(), proposal.former_portals());
         differences.extend(portal::differences(remote, portal, &observed, former).await?);
-        let notes = observation::additions(remote, &observed).await;
+        let mut notes = observation::additions(remote, &observed).await;
+        for (name, _) in observed.plans() {
+            let setting = format!("plans.{name}.counts");
+            if api.has_plan(name) && differences.iter().any(|it| it.setting == setting) {
+                notes.push(format!(
+                    "the plan {name} will count another quantity, and its earlier usage is not \
+                     converted; to keep both apart, add a new plan instead"
+                ));
+            }
+        }
         Ok(Review { observed, proposal, differences, notes, age })
     }
 

@@ -5,8 +5,8 @@ use serde_json::{Value, json};
 
 use crate::client::{Client, all};
 use turnpike_mapping::query::encoded;
-use turnpike_model::cost::Measure;
 use turnpike_model::json::{items, text};
+use turnpike_model::rest::Measure;
 
 /// The tag that marks a plan of this command. Its value is `API/STAGE`.
 const TAG: &str = "turnpike-import";

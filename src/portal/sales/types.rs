@@ -3,9 +3,8 @@
 use serde::{Deserialize, Serialize};
 use time::Date;
 
-use turnpike_model::cost::Measure;
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
-use turnpike_model::rest::UsagePlan;
+use turnpike_model::rest::{Measure, UsagePlan};
 
 /// The settings of a portal that AWS's model does not have. Changes apply without publishing.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

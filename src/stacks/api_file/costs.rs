@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 
 use crate::file::Environment;
+use crate::pattern::RoutePattern;
 use crate::routes::{RouteLayer, Routes};
 use crate::settings::RouteCost;
 use crate::tags::PlanLimits;
 use crate::yaml::FileError;
 use turnpike_control::tag_limits::{MAX_KEY, MAX_VALUE};
-use turnpike_model::cost::{COST_TAG, Cost, CostSource, Measure};
-use turnpike_model::rest::Strings;
+use turnpike_model::cost::{COST_TAG, Cost, CostSource};
+use turnpike_model::rest::{Measure, Strings};
 
 /// The costs that the entries of `routes` set.
 pub(crate) struct FileCosts<'a> {
@@ -38,6 +39,7 @@ impl<'a> FileCosts<'a> {
         let mut tags = Strings::new();
         for (pattern, _) in routes.iter().filter(|(_, route)| route.access.needs_key) {
             let deciding = self.entries.iter().rfind(|(layer, _)| layer.covers(pattern));
+            self.check_overlaps(pattern, deciding)?;
             let Some((layer, cost)) = deciding.filter(|it| it.1 != *Cost::DEFAULT) else {
                 continue;
             };
@@ -51,6 +53,23 @@ impl<'a> FileCosts<'a> {
             tags.insert(name, cost.to_string());
         }
         Ok(tags)
+    }
+
+    /// Rejects a route that would serve some requests of a costlier entry. `deciding` has its own cost.
+    fn check_overlaps(
+        &self,
+        route: &RoutePattern,
+        deciding: Option<&(&RouteLayer<'_>, Cost)>,
+    ) -> Result<(), FileError> {
+        let (own, cost) = deciding.map_or((None, Cost::DEFAULT), |it| (it.0.pattern, &it.1));
+        let is_bypassed = |(layer, other): &&(&RouteLayer<'_>, Cost)| {
+            layer.loses_requests_to(route, own) && !cost.covers(other)
+        };
+        let Some((layer, _)) = self.entries.iter().find(is_bypassed) else { return Ok(()) };
+        let problem = format!(
+            "the route {route} takes some of these requests without this cost; give it its own cost"
+        );
+        Err(self.file.error(&["routes", layer.key], problem))
     }
 
     /// The costs that may not do what their author expects.

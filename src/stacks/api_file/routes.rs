@@ -59,6 +59,21 @@ pub(crate) struct RouteLayer<'a> {
 }
 
 impl<'a> RouteLayer<'a> {
+    /// Whether a route takes some of this layer's requests, although it gets a setting from a more
+    /// general layer, whose pattern is `deciding`.
+    pub(crate) fn loses_requests_to(
+        &self,
+        route: &RoutePattern,
+        deciding: Option<&RoutePattern>,
+    ) -> bool {
+        let between = deciding.map(RoutePattern::precedence)..Some(route.precedence());
+        let is_bypassed = |pattern: &RoutePattern| {
+            let rank = Some(pattern.precedence());
+            pattern.overlaps(route) && rank != between.start && between.contains(&rank)
+        };
+        !self.covers(route) && self.pattern.is_some_and(is_bypassed)
+    }
+
     /// Reads the layers of a file, from the most general to the most specific.
     pub(crate) fn all(file: &'a Environment) -> Result<Vec<Self>, FileError> {
         let (settings, name) = (&file.settings, file.name());

@@ -9,11 +9,11 @@ use crate::settings::{Availability, BackendHost, Credential, KeySource, Plan, Ro
 use crate::values::{Flag, HeaderName, Line, Seconds};
 use crate::yaml::FileError;
 use turnpike_control::tag_limits;
-use turnpike_model::cost::{COST_TAG, COUNTS_TAG, Measure};
+use turnpike_model::cost::COST_TAG;
 use turnpike_model::http::{Cors, ResponseCache};
 use turnpike_model::json::without_nulls;
 use turnpike_model::key_sources::KEY_SOURCES_TAG;
-use turnpike_model::rest::{Sticky, Strings};
+use turnpike_model::rest::{COUNTS_TAG, Measure, Sticky, Strings};
 use turnpike_model::tags::{PREFER_SERVING, PREFLIGHTS_OPEN, PREFLIGHTS_TAG, Tag};
 use turnpike_model::transparent::{
     BACKEND_HOST_TAG, CREDENTIAL_TAG, MAX_REQUEST_TAG, MAX_TIMEOUT_SECONDS, TIMEOUT_TAG,

@@ -10,9 +10,9 @@ use crate::guards::{TokenRate, visibility};
 use crate::record::{ApplyRecord, METADATA_KEY, plan_id};
 use crate::tags::PlanLimits;
 use crate::wanted::{CertificateChain, WantedApi};
-use turnpike_model::cost::Measure;
 use turnpike_model::http::KEY_FROM_HEADER;
 use turnpike_model::json::{children, items, members, without_nulls};
+use turnpike_model::rest::Measure;
 
 /// The parameter with the value of the backend's credential.
 pub const CREDENTIAL_PARAMETER: &str = "BackendCredential";

@@ -79,6 +79,10 @@ fn spellings_of_a_setting_are_equal() {
             "routes: {/a: &a {auth: key}, /b: {<<: *a}}".into(),
             "routes: {/b: {auth: key}, /a: {auth: key}}".into(),
         ),
+        (
+            "plans: {a: {quota: 9 units/day}}\nroutes: {/a: {cost: {json: $.n}}}".into(),
+            "plans: {a: {quota: 9/day, counts: units}}\nroutes: {/a: {cost: {json: [n]}}}".into(),
+        ),
         ("cache: off\nlimits: {body: off}".into(), String::new()),
     ] {
         let [one, other] = [one, other].map(|it| template(format!("{START}{it}").as_bytes(), None));
@@ -138,6 +142,18 @@ fn a_setting_that_may_surprise_gets_a_warning() {
         ("routes: {'/a/{rest+}': {auth: key}, /a: {auth: none}}", None),
         ("auth: key\nroutes: {'/a/{rest+}': {auth: none}}", None),
         ("auth: none\nplans: {a: {}}", Some("no route requires a key")),
+        ("plans: {a: {counts: units}}\nroutes: {/a: {cost: 2}}", None),
+        ("plans: {a: {counts: units}}\nroutes: {'PUT /{a}': {cost: 2}, /a: {cost: 1}}", None),
+        ("plans: {a: {}}\nroutes: {/a: {cost: 2}}", Some("no plan counts units")),
+        (
+            "plans: {a: {counts: units}}\nroutes: {/a: {cost: 2, auth: none}}",
+            Some("requires no key"),
+        ),
+        (
+            "plans: {a: {quota: 1 units/day}}\nroutes: {/a: {cost: 2}}",
+            Some("cannot call the route"),
+        ),
+        ("plans: {a: {counts: units}}\nroutes: {/a: {cost: {json: n}}}", Some("set reserve")),
         ("backend-credential: {env: A}", Some("anyone can use it")),
         ("routes: {/a: {backend: ['https://a']}}", Some("are not verified")),
         ("openapi: a\nroutes: {/v1/admin: {auth: key}}", Some("protects none of the document's")),

@@ -13,10 +13,9 @@ use serde_json::Value;
 use crate::pattern::RoutePattern;
 use crate::variables;
 use turnpike_mapping::http_parameters::{Direction, is_reserved, parse_value};
-use turnpike_model::cost::Measure;
 use turnpike_model::duration;
 use turnpike_model::http::DEFAULT;
-use turnpike_model::rest::{Strings, Verb};
+use turnpike_model::rest::{Measure, Strings, Verb};
 use turnpike_model::spelling::likely;
 use turnpike_model::text::is_alphanumeric_or;
 use turnpike_model::transparent::MAX_REQUEST_MIB;
@@ -218,7 +217,7 @@ fn quota(text: &str) -> Result<(u32, &'static str, Option<Measure>), String> {
         Some((limit, known.find(|it| it.eq_ignore_ascii_case(&period))?, measure))
     });
     let advice = "expected a number per day, week or month, such as 1000/day or 1000000 \
-                  units/month; for a shorter period, use rate";
+                  units/month, of at most 2147483647; for a shorter period, use rate";
     parsed.ok_or_else(|| advice.into())
 }
 

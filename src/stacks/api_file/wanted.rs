@@ -223,15 +223,10 @@ fn check_access(
         let problem = "add x-api-key, because a token takes the Authorization header";
         return Err(file.error(&["key-sources"], problem));
     }
-    let is_bypassed = |pattern: &RoutePattern| {
-        let between = deciding.pattern.map(RoutePattern::precedence)..Some(route.precedence());
-        let rank = Some(pattern.precedence());
-        pattern.overlaps(route) && rank != between.start && between.contains(&rank)
-    };
-    let stricter = layers
+    let mut stricter = layers
         .iter()
         .filter(|it| it.access.as_ref().is_some_and(|own| access.admits_more_than(own)));
-    match stricter.filter(|it| !it.covers(route)).find(|it| it.pattern.is_some_and(is_bypassed)) {
+    match stricter.find(|it| it.loses_requests_to(route, deciding.pattern)) {
         Some(layer) => {
             let problem = format!(
                 "the route {route} takes some of these requests without this auth; give it its own auth"

@@ -7,10 +7,9 @@ use turnpike_cluster::NodeId;
 
 use super::seats::{Allowances, Seat, SeatId, Seats};
 use crate::{Documents, Error, keys};
-use turnpike_model::cost::Measure;
 use turnpike_model::id::UsagePlanId;
 use turnpike_model::rest::usage::{Window, date};
-use turnpike_model::rest::{QuotaPeriod, UsagePlan};
+use turnpike_model::rest::{Measure, QuotaPeriod, UsagePlan};
 
 /// A quota divided by this number is the largest allowance, and thus what one lost seat withholds.
 pub const ALLOWANCE_DIVISOR: u64 = 100;

@@ -1,4 +1,4 @@
-//! The costs of routes, and the usage plans that count them (docs/units.md).
+//! The costs of routes (docs/units.md).
 
 mod path;
 
@@ -7,58 +7,18 @@ use std::fmt;
 
 use crate::active_tags::Tagged;
 use crate::http::RouteKey;
-use crate::rest::{PathPart, Verb, spelled};
+use crate::rest::{PathPart, Verb};
 use crate::text::is_alphanumeric_or;
 pub use path::{CostPath, CostStep};
 
 /// The start of the name of an API's tag that sets a cost. The key of a route follows.
 pub const COST_TAG: &str = "turnpike:cost:";
-/// The tag of a usage plan that names its [`Measure`].
-pub const COUNTS_TAG: &str = "turnpike:counts";
 /// The highest cost of one request, which is also the highest quota that AWS's tools can set.
 pub const MAX_COST: u64 = i32::MAX as u64;
 /// Maximum number of an API's cost tags. They do not count toward the limit on its other tags.
 pub const MAX_COSTS: usize = 300;
 /// Maximum number of paths in one cost.
 pub const MAX_PATHS: usize = 8;
-
-spelled!(
-    /// The quantity that a usage plan counts and limits.
-    #[derive(Default)]
-    Measure {
-        /// Each admitted request counts once.
-        #[default]
-        Requests = "requests",
-        /// Each request counts with its route's cost.
-        Units = "units",
-    }
-);
-
-impl Measure {
-    /// The measure in the tags of a usage plan.
-    pub fn of(plan: &impl Tagged) -> Self {
-        plan.tag(COUNTS_TAG).and_then(Self::parse).unwrap_or_default()
-    }
-
-    /// The measure among the tags of a usage plan in a response.
-    pub fn of_tags(tags: &serde_json::Value) -> Self {
-        tags[COUNTS_TAG].as_str().and_then(Self::parse).unwrap_or_default()
-    }
-
-    /// The name of one counted item.
-    pub fn noun(self) -> &'static str {
-        match self {
-            Self::Requests => "request",
-            Self::Units => "unit",
-        }
-    }
-
-    /// The name of the quantity, unless it is the default. Outputs mention only this one, so that those
-    /// of plans which count requests keep their form.
-    pub fn unless_default(self) -> Option<&'static str> {
-        (self != Self::default()).then(|| self.as_str())
-    }
-}
 
 /// The number of units that a request to a route costs.
 #[derive(Clone, Debug, PartialEq)]

@@ -16,6 +16,7 @@ mod gateway_response;
 mod history;
 mod integration;
 mod location;
+mod measure;
 mod method;
 mod model;
 mod request_validator;
@@ -46,6 +47,7 @@ pub use integration::{
     ConnectionType, ContentHandling, DEFAULT_HTTP_TIMEOUT, DEFAULT_TIMEOUT, Integration,
     IntegrationResponse, IntegrationType, Passthrough, Templates, TransferMode,
 };
+pub use measure::{COUNTS_TAG, Measure};
 pub use method::{AuthorizationType, Method, MethodResponse, Verb};
 pub use model::Model;
 pub use request_validator::RequestValidator;

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::Measure;
 use super::{Strings, spelled};
 use crate::active_tags::{ActiveTags, Tagged, tagged};
-use crate::cost::Measure;
 use crate::id::{ApiId, ApiKeyId, StageName, UsagePlanId};
 
 /// The tag of a usage plan that adds `RateLimit` headers to responses: `on` or `off`.

@@ -1,6 +1,8 @@
 //! Finds the tags that were probably meant as settings, but have no effect.
 
 use super::{ActiveTags, PREFIX, TAGS, Tag, TagHolder, TagValues};
+use crate::cost::COST_TAG;
+use crate::http::RouteKey;
 use crate::rest::Strings;
 use crate::spelling::likely;
 use crate::transparent::{DEPENDENT_TAGS, TRANSPARENT_TAG, is_transparent};
@@ -78,6 +80,9 @@ fn of_setting(
 
 /// The setting that an unknown key resembles.
 fn meant(key: &str, value: &str) -> Option<&'static Tag> {
+    if key.match_indices(':').any(|(at, _)| resembles_cost(key.split_at(at + 1))) {
+        return TAGS.iter().find(|tag| tag.values == TagValues::Cost);
+    }
     let settings =
         || TAGS.iter().filter(|tag| !matches!(tag.values, TagValues::Mark | TagValues::Cost));
     let bare = |tag: &'static Tag| &tag.name[PREFIX.len()..];
@@ -102,6 +107,12 @@ fn meant(key: &str, value: &str) -> Option<&'static Tag> {
     (is_prefixed || short(tag).contains('-') || has_fitting_value).then_some(tag)
 }
 
+/// Whether the two parts of a key resemble the start of a cost's tag, and a route.
+fn resembles_cost((start, route): (&str, &str)) -> bool {
+    let is_alike = PREFIX.to_owned() + start == COST_TAG || likely(start, [COST_TAG]).is_some();
+    is_alike && RouteKey::parse(route).is_some()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -114,7 +125,11 @@ mod tests {
 
     #[test]
     fn a_name_that_lacks_any_one_letter_gets_the_right_suggestion() {
-        for tag in TAGS.iter().filter(|tag| tag.values != TagValues::Mark) {
+        for key in ["urnpike:cost:GET /a:b", "turnpike:costs:$default", "cost:POST /a"] {
+            assert!(advice(TagHolder::HttpApi, key, "1").ends_with("cost:ROUTE?"), "{key}");
+        }
+        for tag in TAGS.iter().filter(|it| !matches!(it.values, TagValues::Mark | TagValues::Cost))
+        {
             let value = match tag.values {
                 TagValues::OneOf(words) => words[0].to_owned(),
                 TagValues::Integer(min, _) => min.to_string(),

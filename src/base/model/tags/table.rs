@@ -10,7 +10,6 @@ use super::TagHolder::{
 use super::TagValues::{AnyOf, Cache, Claims, Header, Integer, Mark, OneOf, Origins, Plan, Text};
 use super::{Tag, TagHolder, TagValues};
 use crate::connection::{PASSTHROUGH_TAG, RESUME_TAG, STREAM_LIFETIME_TAG};
-use crate::cost::{COUNTS_TAG, Measure};
 use crate::http::{CACHE_TAG, FEATURES_TAG, RestFeature, TRANSFER_MODE_TAG};
 use crate::key_sources::{KEY_SOURCES_TAG, KeySource};
 use crate::portal::{TLS_AT_PROXY, TLS_TAG};
@@ -18,8 +17,8 @@ use crate::portal_site::{ADDRESS_TAG, STAGE_TAG};
 use crate::readings::{LITERAL, PATHS_TAG};
 use crate::rest::behavior::{BEHAVIOR_TAG, BehaviorVersion};
 use crate::rest::{
-    EXPIRES_TAG, MAX_HOLDERS, RATE_LIMIT_HEADERS_TAG, ROLLOUT_TAG, STICKY_TAG, Sticky,
-    TOKEN_HOLDERS_TAG, TransferMode, USAGE_IDENTIFIER_TAG,
+    COUNTS_TAG, EXPIRES_TAG, MAX_HOLDERS, Measure, RATE_LIMIT_HEADERS_TAG, ROLLOUT_TAG, STICKY_TAG,
+    Sticky, TOKEN_HOLDERS_TAG, TransferMode, USAGE_IDENTIFIER_TAG,
 };
 use crate::sampling::TRACING_TAG;
 use crate::transparent::{

@@ -59,6 +59,7 @@ impl Import {
 struct Sealing {
     row: Row,
     claim: Key<ApiKeyId>,
+    former_claim: Key<ApiKeyId>,
     sealed: SealedValue,
 }
 
@@ -89,9 +90,13 @@ impl Target<'_> {
     /// Seals a key's value: before the documents are looked at, which must be quick.
     fn seal(&self, row: Row) -> Sealing {
         let catalog = &self.control.catalog;
-        let claim = keys::api_key_by_value(&catalog.fingerprint(row.value.as_bytes()));
-        let sealed = catalog.seal_value(&row.value);
-        Sealing { row, claim, sealed }
+        let fingerprint = catalog.fingerprint(row.value.as_bytes());
+        Sealing {
+            claim: keys::api_key_by_value(&fingerprint),
+            former_claim: keys::api_key_by_former_value(&fingerprint),
+            sealed: catalog.seal_value(&row.value),
+            row,
+        }
     }
 
     /// Adds one key and its usage plans to an import.
@@ -101,6 +106,15 @@ impl Target<'_> {
         sealing: &Sealing,
         import: &mut Import,
     ) -> Result<(), Error> {
+        // A file from before a rotation must not bring the old value back as a second key.
+        if let Some(owner) = documents.get(&sealing.former_claim)? {
+            let (number, id) = (sealing.row.number, owner.value);
+            let warning = format!(
+                "Skipped record: {number}. API key {id} had this value before its rotation."
+            );
+            import.warnings.push(warning);
+            return Ok(());
+        }
         let (mut key, found) = self.draft(documents, sealing)?;
         let mut joined = Vec::new();
         for id in &sealing.row.plans {
@@ -132,7 +146,7 @@ impl Target<'_> {
     fn draft(
         &self,
         documents: &Documents<'_>,
-        Sealing { row, claim, sealed }: &Sealing,
+        Sealing { row, claim, sealed, .. }: &Sealing,
     ) -> Result<(ApiKey, Option<Stored<ApiKey>>), Error> {
         let now = self.control.clock.seconds();
         let Some(claimed) = documents.get(claim)? else {

@@ -30,12 +30,11 @@ pub async fn rotate_api_key(control: &Control, call: &Call, key: &str) -> Result
         [] => Ok(Rotation::default()),
         body => serde_json::from_slice(body),
     };
-    let grace = rotation.ok().map(|it| it.grace_seconds.unwrap_or(DAY));
-    let grace = grace.filter(|seconds| *seconds <= MAX_GRACE).ok_or_else(|| {
-        Error::bad_request(format!(
-            "Expected JSON with only graceSeconds, a whole number from 0 to {MAX_GRACE} (90 days)."
-        ))
-    })?;
+    let malformed = |_| Error::bad_request("Expected JSON with only graceSeconds, a whole number.");
+    let grace = rotation.map_err(malformed)?.grace_seconds.unwrap_or(DAY);
+    if grace > MAX_GRACE {
+        return Err(Error::bad_request("A grace period can last at most 90 days."));
+    }
     control.catalog.require(Feature::KEY_ROTATION).await.map_err(Error::conflict)?;
     let (target, id) = (Target { control, call, body: &Input::default() }, ApiKeyId::new(key));
     // A leaked key must be replaceable in a full catalog too.

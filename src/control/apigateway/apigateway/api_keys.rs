@@ -64,9 +64,11 @@ impl Target<'_> {
             Some(value) => checked_value(value, MIN_VALUE)?,
             None => ApiKey::random_value(),
         };
-        let claim = keys::api_key_by_value(&self.control.catalog.fingerprint(value.as_bytes()));
+        let fingerprint = self.control.catalog.fingerprint(value.as_bytes());
         let edit = self.read(|documents| {
-            if documents.exists(&claim) {
+            if documents.exists(&keys::api_key_by_value(&fingerprint))
+                || documents.exists(&keys::api_key_by_former_value(&fingerprint))
+            {
                 return Err(Error::conflict(TAKEN));
             }
             key.stage_keys

@@ -10,10 +10,9 @@ use turnpike_catalog::{Document, Documents, Edit, Key, keys};
 use turnpike_control::system_tags;
 use turnpike_control::wire::{Answer, Error, Members, Page};
 use turnpike_model::arn::{self, Taggable};
-use turnpike_model::cost::Measure;
 use turnpike_model::id::UsagePlanId;
 use turnpike_model::rest::behavior::BehaviorVersion;
-use turnpike_model::rest::{EXPIRES_TAG, Strings};
+use turnpike_model::rest::{EXPIRES_TAG, Measure, Strings};
 use turnpike_model::tags::{ActiveTags, TagHolder, Tagged as TaggedResource};
 
 /// The tags of something that was found, and the edit that gives it others.

@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 
 use super::Flaw;
 use turnpike_catalog::{Catalog, Error, keys};
-use turnpike_model::cost::{Costs, Measure, cost_tags};
+use turnpike_model::cost::{Costs, cost_tags};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
+use turnpike_model::rest::Measure;
 use turnpike_model::tags::Tagged;
 
 /// Whether an API's deployments need a search. Most APIs have no costs.

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::Outcome;
-use turnpike_model::cost::Measure;
+use turnpike_model::rest::Measure;
 use turnpike_sales::{Customer, Offer, Sales, Settings, Subscription, UsageRow};
 
 pub(super) fn settings(sales: &Sales, portal: &str) -> Outcome {

@@ -1,7 +1,9 @@
 //! API keys. There may be millions, so the control plane filters them and divides them into pages.
 
 use super::prelude::*;
-use super::{plans, tags};
+use super::tags;
+use crate::view::Column;
+use turnpike_model::rest::Measure;
 use turnpike_model::tags::TagHolder;
 
 /// The operation that lists them.
@@ -12,6 +14,10 @@ pub(super) const GET: &str = "apigateway GetApiKey GET /apikeys/{apiKey}";
 pub(super) const PLANS: &str = "apigateway GetUsagePlans GET /usageplans";
 /// The operation that adds a key to a plan.
 pub(super) const JOIN: &str = "apigateway CreateUsagePlanKey POST /usageplans/{usagePlanId}/keys";
+
+/// The column with the quantity that a plan counts.
+pub(super) const COUNTS: Column<'_> =
+    Shown("Counts", "tags", |tags| html! { (Measure::of_tags(tags)) });
 
 const KEYS: Collection<'_> = Collection {
     noun: "API key",
@@ -60,7 +66,7 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
         Link("Usage plan", "name", &usage),
         Figure("Quota", "quota/limit"),
         Text("Period", "quota/period"),
-        plans::COUNTS,
+        COUNTS,
     ];
     let plans = visit.all_with(PLANS, json!({"keyId": id})).await;
     let advice = "This key is not in a usage plan. Add it to one to grant access to a stage.";

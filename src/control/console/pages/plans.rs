@@ -1,22 +1,18 @@
 //! Usage plans, their stages, and what their keys have used.
 
-use turnpike_model::cost::Measure;
 use turnpike_model::http::RestFeature;
+use turnpike_model::rest::Measure;
 use turnpike_model::tags::TagHolder;
 
 use super::prelude::*;
 use super::{api, apis, keys, tags};
+use crate::view::DAY;
 use crate::view::chart::Chart;
-use crate::view::{Column, DAY};
 
 /// Number of days of which usage is shown.
 const DAYS: i64 = 30;
 const UPDATE: &str = "apigateway UpdateUsagePlan PATCH /usageplans/{usagePlanId}";
 const TABS: [(&str, &str); 2] = [("Settings", ""), ("Keys and usage", "/usage")];
-
-/// The column with the quantity that a plan counts.
-pub(super) const COUNTS: Column<'_> =
-    Shown("Counts", "tags", |tags| html! { (Measure::of_tags(tags)) });
 
 const PLANS: Collection<'_> = Collection {
     noun: "usage plan",
@@ -30,7 +26,7 @@ const PLANS: Collection<'_> = Collection {
         Figure("Burst", "throttle/burstLimit"),
         Figure("Quota", "quota/limit"),
         Text("Period", "quota/period"),
-        COUNTS,
+        keys::COUNTS,
     ],
     advice: "No usage plans yet. Create one to give API keys access to stages, with rate limits \
         and quotas.",

@@ -155,7 +155,8 @@ impl Recorded {
     fn read_rest(&mut self, abandoned: &AbandonedBodies) {
         let is_reading = |it: &mut Outcome| it.meter.as_ref().is_some_and(|it| it.is_reading());
         let Some(body) = self.watch.body().take() else { return };
-        let Some(outcome) = self.outcome.take_if(is_reading) else { return };
+        let Some(mut outcome) = self.outcome.take_if(is_reading) else { return };
+        outcome.meter.iter_mut().for_each(|it| metering::note_demand(it, self.watch.second()));
         let (monitor, status) = (Rc::clone(&self.monitor), self.status);
         let length = self.length.or(Some(self.sent));
         abandoned.finish(body, outcome, move |mut outcome, delivery| {
@@ -204,8 +205,8 @@ impl Stream for Recorded {
             Some(Err(error)) => {
                 let has_status =
                     this.outcome.as_ref().is_some_and(|it| it.context().grpc_code().is_some());
-                let delivery = this.outcome.as_ref().map(|it| metering::delivery_after(error, it));
-                this.end(Some(broken(error.clone())), delivery.unwrap_or(Delivery::Broken));
+                let meter = this.outcome.as_ref().and_then(|it| it.meter.as_deref());
+                this.end(Some(broken(error.clone())), Delivery::after(error, meter));
                 // A gRPC call reports its failure in the trailers.
                 if has_status {
                     return Poll::Ready(None);

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use super::monitoring::tunnel_log::TunnelLog;
 use super::state::{Handshake, Outcome, Watch};
-use super::{Execute, endpoint, transparent};
+use super::{Execute, endpoint, recording, transparent};
 use crate::message::{Refusal, Request};
 use turnpike_http::client::http1::Switched;
 use turnpike_http::{Body, Headers, Known, Presence, Reply};
@@ -58,6 +58,11 @@ impl Execute {
         .await;
         let is_accepted =
             result.as_ref().is_ok_and(|it| it.status == StatusCode::SWITCHING_PROTOCOLS);
+        if is_accepted && outcome.meter.is_some() {
+            // The tunnel's log line takes the charge when it begins.
+            let status = StatusCode::SWITCHING_PROTOCOLS;
+            recording::charge_whole(&self.monitor, &mut outcome, status, None);
+        }
         let switched = outcome.relay.as_mut().and_then(|relay| relay.switched.take());
         let logged = |backend| Some((backend, TunnelLog::begin(&self.monitor, &mut outcome)?));
         let Some((backend, log)) = switched.filter(|_| is_accepted).and_then(logged) else {

@@ -1,9 +1,8 @@
 //! What a usage plan allows each of its keys.
 
 use serde::{Deserialize, Serialize};
-use turnpike_model::cost::Measure;
 use turnpike_model::id::{ApiId, StageName};
-use turnpike_model::rest::{Throttle, UsagePlan, Verb};
+use turnpike_model::rest::{Measure, Throttle, UsagePlan, Verb};
 use turnpike_model::tags::{AVAILABILITY_TAG, PREFER_SERVING, Tagged};
 use turnpike_observe::plan_metrics::PlanMetrics;
 

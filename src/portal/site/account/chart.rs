@@ -4,7 +4,7 @@ use maud::{Markup, html};
 use time::Date;
 
 use super::view::{counted, number};
-use turnpike_model::cost::Measure;
+use turnpike_model::rest::Measure;
 use turnpike_model::text::capitalized;
 
 /// The width of a day and the height of the chart, in the SVG's own units.

@@ -8,10 +8,9 @@ use crate::failure::Result;
 use crate::paths;
 use crate::session::Reader;
 use crate::visit::Visit;
-use turnpike_model::cost::Measure;
 use turnpike_model::portal::TryIt;
 use turnpike_model::portal_site::PublishedEndpoint;
-use turnpike_model::rest::{UsagePlan, Verb};
+use turnpike_model::rest::{Measure, UsagePlan, Verb};
 use turnpike_sales::{Subscription, SubscriptionStatus, Usage};
 
 pub(super) async fn overview(visit: &Visit<'_>, reader: &Reader) -> Result {

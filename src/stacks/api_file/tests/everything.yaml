@@ -11,7 +11,7 @@ auth:
 key-sources: [x-api-key]
 plans:
   free: {quota: 1000/day, rate: 10/second, burst: 20, rate-limit-headers: on}
-  pro: {availability: prefer-serving}
+  pro: {availability: prefer-serving, counts: units}
 cors: {origins: [https://app.example.com], credentials: true, max-age: 1h}
 allow: [192.0.2.0/24, "2001:db8::/32"]
 deny: 192.0.2.7
@@ -27,6 +27,7 @@ routes:
   /admin/{rest+}:
     auth: {key: true, jwt: {scopes: admin}}
     headers: {request: {x-admin: "yes"}}
+    cost: {json: [$.usage.input, $..output], reserve: 4000}
 portal: {name: Shop, offers: {free: {price: $0, approval: true}}}
 environments:
   production:

@@ -149,7 +149,7 @@ fn reject(routed: &Routed, value: &str, outcome: &mut Outcome) -> Refusal {
         "" => "the request has no API key",
         _ => {
             "the API key is unknown, disabled, or not in a usage plan that is associated with the \
-             stage"
+             stage; or it has expired, or a rotation has replaced this value"
         }
     });
     let deployed = outcome.context().deployed().filter(|it| it.key_source == ApiKeySource::Header);

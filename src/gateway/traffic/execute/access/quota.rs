@@ -12,8 +12,8 @@ use crate::execute::state::{Admitted, Keyed, Outcome};
 use crate::message::{Details, Refusal};
 use crate::stage::CompiledMethod;
 use crate::usage::{Denied, KeyAccess, KeyCache};
-use turnpike_model::cost::{Cost, Measure};
-use turnpike_model::rest::GatewayResponseType;
+use turnpike_model::cost::Cost;
+use turnpike_model::rest::{GatewayResponseType, Measure};
 use turnpike_observe::execution_log::AccessLine;
 
 /// Maximum number of times that a waiting request follows its key to another plan.

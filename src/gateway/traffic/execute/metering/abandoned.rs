@@ -11,8 +11,9 @@ use crate::execute::state::{Delivery, Outcome};
 use turnpike_http::memory::Places;
 use turnpike_http::{ByteStream, Presence, server};
 
-/// Time for which a call waits for the start of its response after the caller has left.
-const MAX_WAIT: Duration = Duration::from_secs(30);
+/// Time for which a call waits for the start of its response after the caller has left. It also delays
+/// the report of a hanging backend.
+const MAX_WAIT: Duration = Duration::from_secs(120);
 /// Maximum time and size for the rest of a body whose caller has left.
 const MAX_READING: Duration = Duration::from_secs(300);
 const MAX_BYTES: usize = 64 << 20;
@@ -70,16 +71,19 @@ impl AbandonedBodies {
         server::spawn_as_connection(Box::pin(async move {
             let reading = async {
                 let mut length = 0;
-                while let Some(Ok(piece)) = body.next().await {
-                    length += piece.len();
-                    if length > MAX_BYTES {
-                        break;
-                    }
+                while length <= MAX_BYTES
+                    && let Some(piece) = body.next().await
+                {
+                    length += piece?.len();
                 }
+                Ok(())
             };
-            let _ = timeout(MAX_READING, reading).await;
-            // The caller's leaving may have broken the exchange, so a failure here is not the backend's.
-            ending.delivery = Delivery::Interrupted;
+            ending.delivery = match (timeout(MAX_READING, reading).await, &ending.pending) {
+                (Ok(Err(error)), Some((outcome, _))) => {
+                    Delivery::after(&error, outcome.meter.as_deref())
+                }
+                _ => Delivery::Interrupted,
+            };
             drop((ending, place));
         }));
     }

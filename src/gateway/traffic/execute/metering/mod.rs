@@ -75,7 +75,9 @@ pub(super) async fn read(
     outcome: &mut Outcome,
 ) {
     let has_failed = is_failure(status) || outcome.has_function_failed;
-    let must_report = status.is_success() && outcome.context().head().method != Method::HEAD;
+    let is_served = status.is_success() || status == StatusCode::SWITCHING_PROTOCOLS;
+    let must_report =
+        is_served && !matches!(outcome.context().head().method, Method::HEAD | Method::OPTIONS);
     let is_call = outcome.context().forwarded_grpc().is_some();
     let Some(meter) = outcome.meter.as_mut().filter(|it| it.statement.is_none()) else { return };
     let framing = BodyFraming::of(headers.last_text(Known::ContentType).unwrap_or_default());
@@ -160,17 +162,6 @@ pub(super) fn note_piece(meter: &mut Meter, second: u32) -> bool {
 /// The delivery of a response that has ended with this status, or has been replaced by a rejection.
 pub(super) fn delivery(status: StatusCode, refusal: Option<&Refusal>) -> Delivery {
     if refusal.is_some() || is_failure(status) { Delivery::Failed } else { Delivery::Delivered }
-}
-
-/// The delivery of a response whose body has failed.
-pub(super) fn delivery_after(error: &BodyError, outcome: &Outcome) -> Delivery {
-    let is_caused_by_caller = outcome.meter.as_ref().is_some_and(|meter| {
-        meter.has_stalled || meter.upload.as_ref().is_some_and(|has_ended| !has_ended.get())
-    });
-    match is_caused_by_caller || matches!(error, BodyError::TooLong { .. }) {
-        true => Delivery::Interrupted,
-        false => Delivery::Broken,
-    }
 }
 
 /// Charges a request, unless that has happened. The caller must then drop the meter's reservation, or

@@ -5,8 +5,7 @@ use std::fmt::Write;
 use super::context::Context;
 use crate::usage::{Allowance, KeyAccess};
 use turnpike_http::{Headers, Name};
-use turnpike_model::cost::Measure;
-use turnpike_model::rest::GatewayResponseType;
+use turnpike_model::rest::{GatewayResponseType, Measure};
 
 /// The largest integer that a structured field can hold (RFC 9651, 3.3.1).
 const MAX_INTEGER: u64 = 999_999_999_999_999;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use crate::stage::{CompiledCost, CostStatement};
 use crate::usage::Reservation;
-use turnpike_http::Presence;
+use turnpike_http::{BodyError, Presence};
 use turnpike_mapping::cost_scanner::CostScanner;
 use turnpike_model::cost::{Cost, CostSource};
 
@@ -52,6 +52,19 @@ pub(crate) enum Delivery {
     Broken,
     /// The caller has got an error in the place of the backend's response.
     Failed,
+}
+
+impl Delivery {
+    /// The delivery of a response whose body has failed.
+    pub(crate) fn after(error: &BodyError, meter: Option<&Meter>) -> Self {
+        let is_caused_by_caller = meter.is_some_and(|meter| {
+            meter.has_stalled || meter.upload.as_ref().is_some_and(|has_ended| !has_ended.get())
+        });
+        match is_caused_by_caller || matches!(error, BodyError::TooLong { .. }) {
+            true => Self::Interrupted,
+            false => Self::Broken,
+        }
+    }
 }
 
 /// The price of a request.

@@ -12,9 +12,8 @@ use crate::usage::limits::Limits;
 use crate::usage::quota::ledger::{Denied, Unwritten};
 use crate::usage::quota::{Reserve, Slot};
 use crate::usage::rates::key_rates::{Exceeded, KeyRates, StageRates};
-use turnpike_model::cost::Measure;
 use turnpike_model::id::{ApiId, ApiKeyId, StageName, UsagePlanId};
-use turnpike_model::rest::Verb;
+use turnpike_model::rest::{Measure, Verb};
 
 /// A key in a plan, for as long as it is in use on this node.
 pub(crate) struct PlanKey {

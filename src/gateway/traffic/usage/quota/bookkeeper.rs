@@ -15,8 +15,8 @@ use crate::usage::host::{Host, Members};
 use crate::usage::report::{DEPARTED, Line, MAX_LINES, Report, total};
 use turnpike_catalog::usage::{Account, Allowances, Lease, Receipt, SeatId, Seats, Terms};
 use turnpike_catalog::{Documents, Edit, Error, Stored, keys};
-use turnpike_model::cost::Measure;
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
+use turnpike_model::rest::Measure;
 use turnpike_observe::job_failed;
 use turnpike_observe::plan_metrics::PlanMetrics;
 

@@ -25,7 +25,7 @@ use tokio::time::{Instant, sleep, timeout};
 use node::Node;
 use oracle::Key;
 use turnpike_catalog::{Edit, keys};
-use turnpike_model::cost::Measure;
+use turnpike_model::rest::Measure;
 use world::{BUSY, FAR, IDLE, KEYS, LARGE_QUOTA, World};
 
 /// Number of seeds that are run, unless `TURNPIKE_SIMULATION_SEEDS` sets another.

@@ -28,8 +28,8 @@ use crate::usage::quota::journal::{Journal, Recovered};
 use crate::usage::quota::ledger::{Denied, Ledger};
 use crate::usage::report::Report;
 use turnpike_catalog::{Documents, Edit, Error, TestCatalog};
-use turnpike_model::cost::Measure;
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
+use turnpike_model::rest::Measure;
 use turnpike_observe::clock::Clock;
 
 /// The largest error of a clock, in hours.

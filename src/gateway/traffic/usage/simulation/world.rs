@@ -15,10 +15,11 @@ use super::oracle::{Entry, Key, Oracle, Rules, SUNDAY};
 use crate::usage::limits::{Limits, trial_plan};
 use turnpike_catalog::usage::{Account, Terms, date_of};
 use turnpike_catalog::{Edit, Error, Proposal, TestCatalog, keys};
-use turnpike_model::cost::{COUNTS_TAG, Measure};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
 use turnpike_model::rest::usage::Record;
-use turnpike_model::rest::{Quota, QuotaPeriod, Usage, UsagePlan, UsagePlanKey};
+use turnpike_model::rest::{
+    COUNTS_TAG, Measure, Quota, QuotaPeriod, Usage, UsagePlan, UsagePlanKey,
+};
 
 /// The keys that reach their limits, in two plans that change.
 pub(super) const BUSY: [Key; 3] = [(0, 0), (0, 1), (1, 0)];

@@ -128,9 +128,8 @@ pub(super) fn value<'v>(
         "integration.error" | "integrationErrorMessage" => {
             Cow::Borrowed(integration_error(outcome, ending.refusal?)?)
         }
-        "integration.responseTransferMode" => {
-            Cow::Borrowed(if streams()? { "STREAMED" } else { "BUFFERED" })
-        }
+        "integration.responseTransferMode" if streams()? => Cow::Borrowed("STREAMED"),
+        "integration.responseTransferMode" => Cow::Borrowed("BUFFERED"),
         "integration.timeToAllHeaders" if streams()? => millis(to_headers(outcome)?),
         "integration.timeToFirstContent" if streams()? => millis(to_content(outcome, ending)?),
         "authenticate.error" | "authenticate.latency" | "authenticate.status" => {

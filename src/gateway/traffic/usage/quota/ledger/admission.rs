@@ -12,7 +12,7 @@ use crate::usage::limits::Limits;
 use crate::usage::quota::book::{Book, Reserve, Slot, WaitingRoom};
 use crate::usage::quota::journal::Journal;
 use turnpike_catalog::{Error, keys};
-use turnpike_model::cost::Measure;
+use turnpike_model::rest::Measure;
 
 /// Maximum time that a request waits for quota that may be left, on a local network.
 const WAIT: Duration = Duration::from_secs(2);
