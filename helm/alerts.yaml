@@ -280,7 +280,10 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "Responses to {{ $labels.route }} in {{ $labels.api }}/{{ $labels.stage }} have no valid cost, so callers pay the route's reserve"
+          summary: >-
+            API
+            {{ range printf `topk(1, turnpike_api_info{namespace=%q,job=%q,api=%q})` $labels.namespace $labels.job $labels.api | query }}{{ .Labels.name }} {{ end }}({{ $labels.api }}/{{ $labels.stage }})
+            reports no valid cost for {{ $labels.route }}, so callers pay the reserve
           runbook: docs/alerts.md#turnpikecostmissing
           runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikecostmissing'
       - alert: TurnpikeNodeOverloaded

@@ -15,6 +15,7 @@ from monitoring import RULES, alerts, needs_prometheus, promtool
 # Minutes for which the series below go on; the last one is looked at.
 MINUTES = 480
 GIGABYTE = 10**9
+MISSING_COST = 'turnpike_costs_missing_total{api="a",stage="prod",route="GET /rows"}'
 
 
 def cluster(voters, *live):
@@ -303,6 +304,9 @@ CASES = [
     ("TurnpikeSettingIgnored warning", False, IGNORED | {"until": MINUTES - 20}),
     ("TurnpikeSettingIgnored warning", True, IGNORED),
     ("TurnpikeSettingIgnored warning", True, UNENFORCED),
+    ("TurnpikeCostMissing warning", False, {MISSING_COST: 5}),
+    ("TurnpikeCostMissing warning", True, {MISSING_COST: "0+1"}),
+    ("TurnpikeCostMissing warning", True, {MISSING_COST: f"_x{MINUTES - 6} 1+0"}),
     ("TurnpikeNodeOverloaded critical", False, each("turnpike_shed_requests_total", 0, 900)),
     ("TurnpikeNodeOverloaded critical", True, each("turnpike_shed_requests_total", 0, "0+900")),
     # A six-day certificate with three days left, and with one.
@@ -432,6 +436,7 @@ SUMMARIES = [
     ("TurnpikeMemoryFillsUp", memory(bodies=90), "0 uses 90% of its memory for bodies .*"),
     ("TurnpikeSettingIgnored", IGNORED, r".* no effect: stage live of the API shop \(a\)"),
     ("TurnpikeSettingIgnored", UNENFORCED, ".* no effect: web ACL edge"),
+    ("TurnpikeCostMissing", {MISSING_COST: "0+1"} | SHOP, r"API shop \(a/prod\) .* GET /rows, .*"),
     ("TurnpikeErrorBudgetBurns", answers(20, of=1000) | SHOP, r"API shop \(a/prod\) .* 2% of .*"),
     ("TurnpikeRolloutWaits", decisions(held=300) | SHOP, r"The rollout on API shop \(a/prod\) .*"),
     ("TurnpikeCanaryRolledBack", ROLLBACK | SHOP, r".* of API shop \(a/prod\) was rolled back"),
