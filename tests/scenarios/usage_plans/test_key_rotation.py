@@ -181,3 +181,14 @@ def test_a_migration_follows_a_rotation(tmp_path):
         assert migrate(source.admin, target).findings("old value works only at the source")
         assert statuses([target], api, old, new) == [{403}, {200}]
         assert migrate(source.admin, target).writes == 0
+
+
+def test_a_backup_keeps_a_grace_period(tmp_path):
+    with pair(tmp_path, {"TURNPIKE_ACCOUNT": "000000000000"}) as (source, target):
+        api, client = keyed_api(source)[0], source.client()
+        key, old = make_key(client, make_plan(client, api))
+        new = keys(source, "rotate", key)
+        for node, action in [(source, "backup"), (target, "restore")]:
+            done = node.command("cluster", action, tmp_path / "backup")
+            assert done.returncode == 0, done.stderr
+        assert statuses([target], api, old, new) == [{200}, {200}]

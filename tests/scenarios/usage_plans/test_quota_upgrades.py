@@ -1,14 +1,17 @@
 """Quotas and bills stay exact beside nodes of 0.4.0, which count their leases as usage."""
 
+import functools
+
 import pytest
 
 from conftest import BINARY, eventually, nodes
 from customers import Customers, start_together
-from plans import Load, day, keyed_api
+from plans import Load, ask, day, keyed_api, make_key, make_plan, used
 from releases import PREVIOUS, needs_previous
 from shrinking import Callers, stop_together
 
 QUOTA = 200
+ARN = "arn:aws:apigateway:us-east-1::"
 pytestmark = needs_previous
 
 
@@ -71,3 +74,36 @@ def test_tokens_that_the_previous_release_saved_are_returned_once(cluster):
     last.start().wait_ready()
     eventually(lambda: not saved.exists())
     assert customers.billed() == customers.served
+
+
+def test_units_and_rotations_wait_until_no_member_would_ignore_them(cluster):
+    def upgrade(node):
+        assert node.stop() == 0
+        node.binary = BINARY
+        node.start().wait_ready()
+
+    api, client = keyed_api(cluster[0])[0], cluster[0].client()
+    key, _ = make_key(client, plan := make_plan(client, api))
+    expiring = ["keys", "create", "trial", "--expires", "1d"]
+    assert "upgrade the cluster" in cluster[0].command(*expiring).stderr
+    upgrade(cluster[0])
+    changes = [
+        functools.partial(client.tag_resource, resourceArn=f"{ARN}/{path}", tags=tags)
+        for path, tags in [
+            (f"usageplans/{plan}", {"turnpike:counts": "units"}),
+            (f"restapis/{api}", {"turnpike:cost:GET /pets": "5"}),
+        ]
+    ]
+    for change in changes:
+        with pytest.raises(client.exceptions.ClientError, match=r"0\.5"):
+            change()
+    for words in (expiring, ["keys", "rotate", key]):
+        assert "0.5" in cluster[0].command(*words).stderr
+    for node in cluster[1:]:
+        upgrade(node)
+    value = eventually(lambda: cluster[0].command("keys", "rotate", key).stdout.strip(), pause=0.5)
+    for change in changes:
+        change()
+    client.create_deployment(restApiId=api, stageName="prod")
+    assert [ask(it.url(api, "prod", "/pets"), value).status for it in cluster] == [200] * 3
+    assert used(client, plan, key)[0][0] == 15

@@ -10,6 +10,8 @@ import pytest
 
 from conftest import eventually, fetch, nodes, serve
 from functions import make, permit
+from http_apis import HttpApi
+from http_apis import url as proxied
 from integrations import mock
 from plans import COMPONENTS, KEYED, day, make_key, make_plan, used
 from raw_sockets import accepted
@@ -340,3 +342,18 @@ def handler(event, context):
     answering = lambda: scripted.request().wire.send(response(b'{"rows": 100}'))
     threading.Thread(target=answering, daemon=True).start()
     assert post("/mapped") == (200, 127)
+
+
+def test_an_http_api_that_deploys_automatically_follows_its_tags(node, backend):
+    api = HttpApi([node], Tags={"rest-features": "api-keys", "turnpike:cost:$default": "3"})
+    api.route("$default", proxied(f"http://{backend}"), ApiKeyRequired=True)
+    client, arn = node.client(), f"arn:aws:apigateway:us-east-1::/apis/{api.id}"
+    plan = make_plan(client, api.id, "$default", tags={"turnpike:counts": "units"})
+    key, value = make_key(client, plan)
+    assert api.ask("GET /", {"x-api-key": value}).status == 200
+    api.client.tag_resource(ResourceArn=arn, Tags={"turnpike:cost:$default": "40"})
+    assert api.ask("GET /", {"x-api-key": value}).status == 200
+    assert used(client, plan, key)[0][0] == 43
+    for tags in ({"turnpike:cost:$default": "-1"}, {"turnpike:cost:reports": "1"}):
+        with pytest.raises(api.client.exceptions.BadRequestException, match="expected"):
+            api.client.tag_resource(ResourceArn=arn, Tags=tags)
