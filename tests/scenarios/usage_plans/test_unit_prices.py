@@ -15,6 +15,7 @@ from http_apis import url as proxied
 from integrations import mock
 from plans import COMPONENTS, KEYED, day, make_key, make_plan, used
 from raw_sockets import accepted
+from signatures import signed
 from transparent_apis import CHUNKED, Scripted, chunk, head
 from unit_plans import END, EVENTS, RESERVE, Shop, event, response, usage
 
@@ -357,3 +358,21 @@ def test_an_http_api_that_deploys_automatically_follows_its_tags(node, backend):
     for tags in ({"turnpike:cost:$default": "-1"}, {"turnpike:cost:reports": "1"}):
         with pytest.raises(api.client.exceptions.BadRequestException, match="expected"):
             api.client.tag_resource(ResourceArn=arn, Tags=tags)
+
+
+def test_a_cost_that_nobody_pays_is_reported(node, backend):
+    tags = {"rest-features": "api-keys", "turnpike:cost:GET /nothing": "3"}
+    api = HttpApi([node], Tags=tags)
+    api.route("$default", proxied(f"http://{backend}"), ApiKeyRequired=True)
+    make_plan(node.client(), api.id, "$default")
+    found = signed(f"{node.admin}/_turnpike/warnings", service="apigateway").json()["warnings"]
+    assert [it["problem"] for it in found if api.id in it["resource"]] == [
+        "the tag turnpike:cost:GET /nothing names no deployed route that requires a key",
+        "the costs of routes have no effect, because no usage plan counts units",
+    ]
+
+
+def test_the_reference_shows_costs(shop):
+    link = re.search(r"http\S+", shop.node.command("docs", shop.api, "live").stdout)[0]
+    page = fetch(link).text
+    assert "a request costs 25 units" in page and f"needs {RESERVE} units" in page
