@@ -2,6 +2,7 @@
 cut."""
 
 import contextlib
+import errno
 import fcntl
 import os
 import pathlib
@@ -44,7 +45,12 @@ class Disk:
         about = os.statvfs(self.mount)
         taken = about.f_bavail * about.f_frsize - leave * 1024 * 1024
         with open(self.mount / "filler", "ab") as filler:
-            os.posix_fallocate(filler.fileno(), filler.tell(), max(taken, 1))
+            try:
+                os.posix_fallocate(filler.fileno(), filler.tell(), max(taken, 1))
+            except OSError as error:
+                # The node has written since the measurement. The filler keeps the rest.
+                if leave or error.errno != errno.ENOSPC:
+                    raise
 
     def free(self):
         """Gives back what was taken."""
