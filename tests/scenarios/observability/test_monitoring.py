@@ -124,6 +124,11 @@ class Use:
         client.tag_resource(resourceArn=stage_arn(stage), tags={"turnpike:canary-stiky": "api-key"})
         protect(nodes[0], stage, {"probes": (has("QueryString", "probe"), BLOCK)})
         _, self.key = make_key(client, make_plan(client, self.api, quota=day(1_000_000)))
+        units = make_plan(client, self.api, tags={"turnpike:counts": "units"})
+        _, self.key_with_units = make_key(client, units)
+        cost = {"turnpike:cost:GET /keyed": "header=x-absent"}
+        client.tag_resource(resourceArn=stage_arn(f"/restapis/{self.api}"), tags=cost)
+        client.create_deployment(restApiId=self.api, stageName="prod")
         later = client.create_deployment(restApiId=self.api)["id"]
         self.roll_out(self.api, later, percent=50)
         self.chat = make(nodes[0], {"me": ME, "tell": http_proxy(f"http://{backend}/")})
@@ -139,7 +144,8 @@ class Use:
         assert done.returncode == 0, done.stderr
 
     def once(self):
-        assert ask(self.url("/keyed"), self.key).status == 200
+        for key in (self.key, self.key_with_units):
+            assert ask(self.url("/keyed"), key).status == 200
         assert fetch(self.url("/cached")).status == 200
         assert post(self.url("/long"), b'"%s"' % (b"a" * 100_000)).status == 200
         assert fetch(self.url("/broken")).status >= 500
