@@ -112,7 +112,7 @@ impl Undeployed {
     }
 }
 
-/// Responds with the `parts` of an HTTP API's deployment, or else of the current API. Routes name
+/// Responds with the `parts` of a deployment, or else of the current API. An HTTP API's routes name
 /// their authorizers, so the parts of two imports of one document are equal.
 pub fn parts_of_api(
     control: &Control,
@@ -121,18 +121,21 @@ pub fn parts_of_api(
     deployment: Option<&DeploymentId>,
 ) -> Result<Answer, Error> {
     authorize(control, caller, api)?;
-    let snapshot = match deployment {
-        Some(id) => control.catalog.get(&keys::api_snapshot(api, id))?.map(|found| found.value),
-        None => match control.catalog.read(|documents| current(documents, api))? {
-            Current::V2(snapshot) => Some(snapshot),
-            Current::Rest(_) => None,
+    let catalog = &control.catalog;
+    let found = match deployment {
+        Some(id) => match catalog.get(&keys::snapshot(api, id))? {
+            Some(found) => Some(Current::Rest(found.value)),
+            None => catalog.get(&keys::api_snapshot(api, id))?.map(|it| Current::V2(it.value)),
         },
+        None => Some(catalog.read(|documents| current(documents, api))?),
     };
-    let snapshot = snapshot.ok_or_else(|| Error::not_found("no such HTTP API or deployment"))?;
-    let mut parts = difference::parts_of_http(&snapshot);
-    for authorizer in parts.values_mut().filter_map(|part| part.get_mut("authorizer")) {
-        let found = snapshot.authorizers.iter().find(|it| *authorizer == it.id.as_str());
-        *authorizer = json!(found.map(|it| &it.name));
+    let found = found.ok_or_else(|| Error::not_found("no such API or deployment"))?;
+    let mut parts = found.parts();
+    if let Current::V2(snapshot) = &found {
+        for authorizer in parts.values_mut().filter_map(|part| part.get_mut("authorizer")) {
+            let found = snapshot.authorizers.iter().find(|it| *authorizer == it.id.as_str());
+            *authorizer = json!(found.map(|it| &it.name));
+        }
     }
     Ok(Answer::json(200, json!({"parts": parts})))
 }

@@ -192,3 +192,15 @@ def test_a_backup_keeps_a_grace_period(tmp_path):
             done = node.command("cluster", action, tmp_path / "backup")
             assert done.returncode == 0, done.stderr
         assert statuses([target], api, old, new) == [{200}, {200}]
+
+
+def test_a_reader_can_neither_rotate_a_key_nor_end_its_grace_period(three, api):
+    key, old = make_key(client := three[0].client(), make_plan(client, api))
+    new = keys(three[0], "rotate", key)
+    reading = statement(["apigateway:GET", "turnpike:Get*"])
+    with user(three[0].client("iam"), "reader", reading) as known:
+        visitor = Visitor(three[0])
+        assert visitor.sign_in(key=known["key"], secret=known["secret"]).status == 303
+        for form in ("rotate", "grace"):
+            assert "RotateApiKey" in visitor.submit(f"/keys/{key}?do={form}").text
+    assert statuses(three, api, old, new) == [{200}, {200}]

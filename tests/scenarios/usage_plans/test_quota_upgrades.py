@@ -6,6 +6,7 @@ import pytest
 
 from conftest import BINARY, eventually, nodes
 from customers import Customers, start_together
+from migrations import migrate
 from plans import Load, ask, day, keyed_api, make_key, make_plan, used
 from releases import PREVIOUS, needs_previous
 from shrinking import Callers, stop_together
@@ -107,3 +108,11 @@ def test_units_and_rotations_wait_until_no_member_would_ignore_them(cluster):
     client.create_deployment(restApiId=api, stageName="prod")
     assert [ask(it.url(api, "prod", "/pets"), value).status for it in cluster] == [200] * 3
     assert used(client, plan, key)[0][0] == 15
+
+
+def test_a_source_that_does_not_show_its_deployed_tags_can_be_migrated(cluster, tmp_path):
+    api, _ = keyed_api(cluster[0])
+    (tmp_path / "target").mkdir()
+    with nodes(tmp_path / "target", 1) as [target]:
+        assert not migrate(cluster[0].admin, target).findings("current tags")
+        assert ask(target.url(api, "prod", "/open")).status == 200

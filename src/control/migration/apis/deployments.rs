@@ -8,6 +8,7 @@ use anyhow::Result;
 use serde_json::{Value, json};
 
 use super::auto_deploy::require_complete_draft;
+use super::extensions::deployed_tags;
 use super::losses::has_type_list;
 use super::parts::{self, DOCUMENTATION};
 use super::rebuild::{borrowing_draft, rebuild};
@@ -167,7 +168,8 @@ impl Deployments {
             match &served.export {
                 Export::Failed(error) => return Err(error.clone().into()),
                 Export::Document(export) => {
-                    rebuild(run, item, place, export, deploy).await?;
+                    let tags = deployed_tags(run, item, place, id).await?;
+                    rebuild(run, item, place, export, &tags, deploy).await?;
                     let record = Record { source: renamed_arns(run, export), ..Record::default() };
                     run.records.set(run.target, &record_name(place, id), Some(record)).await?;
                 }

@@ -1,8 +1,8 @@
-//! The parts of another cluster's API that AWS's operations do not show: its behavior version, and
-//! the details that imports have kept for reference pages.
+//! The parts of another cluster's API that AWS's operations do not show: its behavior version, the
+//! tags of its deployments, and the details that imports have kept for reference pages.
 
-use anyhow::Result;
-use serde_json::{Value, json};
+use anyhow::{Result, ensure};
+use serde_json::{Map, Value, json};
 
 use super::version::Place;
 use crate::documents::{self, Documents};
@@ -11,7 +11,8 @@ use crate::records::Record;
 use crate::report::Level;
 use crate::run::Run;
 use crate::side::{GATEWAY, Rejected};
-use turnpike_model::json::{items, text};
+use turnpike_mapping::query::encoded;
+use turnpike_model::json::{items, members, text};
 use turnpike_model::rest::behavior::{BEHAVIOR_TAG, BehaviorVersion};
 
 /// Gives the cluster's API the source's behavior version, which its deployments then get.
@@ -91,6 +92,41 @@ async fn set_behavior(run: &Run<'_>, place: &Place, version: &str) -> Result<()>
 
 fn behavior_path(place: &Place) -> String {
     format!("/_turnpike/behavior/{}", place.id)
+}
+
+/// The tags that take effect by a deployment, such as costs, and that differ between the source's draft
+/// and one of its deployments. Each has the deployment's value, or null.
+pub(super) async fn deployed_tags(
+    run: &Run<'_>,
+    item: &Item,
+    place: &Place,
+    deployment: &str,
+) -> Result<Map<String, Value>> {
+    if !run.has_documents {
+        return Ok(Map::new());
+    }
+    let path = format!("/_turnpike/deployments/{}?parts=true", place.id);
+    let draft = match run.source.get(GATEWAY, &path).await {
+        Ok(mut found) => found["parts"]["API"].take(),
+        Err(error) => {
+            let denial = error.downcast::<Rejected>()?;
+            ensure!(denial.status == 403, denial);
+            let message = format!("The stage gets the API's current tags, because {denial}");
+            item.report(Level::Warning, message, "Check that these tags were deployed.");
+            Value::Null
+        }
+    };
+    // Release 0.4.0 does not return parts.
+    if draft.is_null() {
+        return Ok(Map::new());
+    }
+    let path = format!("{path}&deploymentId={}", encoded(deployment));
+    let deployed = run.source.get(GATEWAY, &path).await?["parts"]["API"].take();
+    let names = members(&draft).chain(members(&deployed)).map(|(name, _)| name);
+    let differing = names.filter(|name| draft[name] != deployed[name]);
+    let tag =
+        |name: &String| Some((name.strip_prefix("tags.")?.to_owned(), deployed[name].clone()));
+    Ok(differing.filter_map(tag).collect())
 }
 
 /// Copies the reference details of the draft, and of the deployments that stages serve.

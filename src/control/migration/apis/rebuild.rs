@@ -19,6 +19,7 @@ use crate::report::Level;
 use crate::run::Run;
 use crate::side::{GATEWAY, Rejected};
 use turnpike_model::json::{items, members, text};
+use turnpike_model::tags::Tag;
 
 /// Runs `change`, and then restores the cluster's draft. After an interruption, the API's record
 /// makes the next run restore it.
@@ -48,12 +49,14 @@ pub(super) async fn borrowing_draft<T>(
     result
 }
 
-/// Deploys the draft, with those parts of the export that really differ from it.
+/// Deploys the draft, with those parts of the export that really differ from it. `tags` has the
+/// deployment's values of the API's tags that differ.
 pub(super) async fn rebuild(
     run: &Run<'_>,
     item: &Item,
     place: &Place,
     export: &Value,
+    tags: &Map<String, Value>,
     deploy: impl AsyncFn() -> Result<()>,
 ) -> Result<()> {
     let mut export = export.clone();
@@ -66,7 +69,9 @@ pub(super) async fn rebuild(
         let imported = parts::read_cluster(run, place, item).await?;
         let parts = served(&draft["parts"], &imported["parts"], &unchanged, is_complete);
         let mut served = json!({"api": imported["api"], "parts": parts});
-        let changes = undeployed(draft, &served);
+        served["api"]["tags"] = with_tags(&draft["api"]["tags"], tags);
+        let mut changes = undeployed(draft, &served);
+        changes.extend(tags.keys().map(|name| format!("tag {name} differs")));
         if changes.is_empty() {
             return Ok(changes);
         }
@@ -97,6 +102,17 @@ pub(super) async fn rebuild(
     let advice = "Review these parts before the next deployment, which publishes the draft.";
     item.report_all(Level::Warning, message, changes, advice);
     Ok(())
+}
+
+/// Replaces some tags under all of their names. A null value removes a tag.
+fn with_tags(present: &Value, changes: &Map<String, Value>) -> Value {
+    let is_replaced = |name: &String| {
+        changes.contains_key(name)
+            || Tag::named(name).is_some_and(|it| changes.contains_key(it.key()))
+    };
+    let kept = members(present).filter(|(name, _)| !is_replaced(name));
+    let all = kept.chain(changes.iter().filter(|(_, value)| !value.is_null()));
+    all.map(|(name, value)| (name.clone(), value.clone())).collect()
 }
 
 /// Makes the models of an export importable. Returns the names of those that equal the draft's.
