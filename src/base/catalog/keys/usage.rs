@@ -28,8 +28,8 @@ keys! {
     api_key_use(key: &ApiKeyId) -> Key<KeyUse> = "apikeyuses/{key}";
     /// The unique index of API keys by their value's fingerprint.
     api_key_by_value(fingerprint: &str) -> Key<ApiKeyId> = "apikeyvalues/{fingerprint}";
-    /// The index of API keys by the fingerprints of their former values. It is apart from that of
-    /// current values, so that a release which knows no grace periods rejects a former value.
+    /// The index of API keys by the fingerprints of their former values. Current values have
+    /// another index, so that a release which knows no grace periods rejects a former value.
     api_key_by_former_value(fingerprint: &str) -> Key<ApiKeyId> = "apikeyformervalues/{fingerprint}";
     /// All usage plans.
     usage_plans() -> Prefix<UsagePlan> = "usageplans/";

@@ -111,9 +111,9 @@ impl CostSource {
     }
 
     /// The sum of the values at these paths.
-    pub fn json<'t>(texts: impl Iterator<Item = &'t str>) -> Result<Self, String> {
+    pub fn json<'t>(written: impl Iterator<Item = &'t str>) -> Result<Self, String> {
         let mut paths = Vec::new();
-        for text in texts {
+        for text in written {
             let path = CostPath::parse(text)?;
             if paths.contains(&path) {
                 return Err(format!("the path {path} would count twice; remove one"));

@@ -29,7 +29,7 @@ pub(crate) struct Meter {
     pub(crate) _caller: Option<Rc<dyn Presence>>,
     /// The watchlist's second in which the caller got the last piece, until it asks for the next one.
     pub(crate) delivered: Option<u32>,
-    /// Whether the caller has stopped reading for so long that a backend may give up.
+    /// Whether the caller has stopped reading for long enough to cause a timeout in the backend.
     pub(crate) has_stalled: bool,
     /// The units that were counted, once the request has been charged.
     pub(crate) charged: Option<u64>,
