@@ -82,7 +82,7 @@ impl Candidate {
 
     /// Creates, calls and deletes a function. Returns the latency of the call.
     async fn cold_start(&self, name: &str) -> anyhow::Result<f64> {
-        let processes = || system::children(self.node.process.pid());
+        let processes = || system::children(self.node.process.pid()).map(|all| all.len());
         let before = processes()?;
         create(&self.admin, name).await?;
         let latency = self.invoke(name).await?;

@@ -28,6 +28,7 @@ mod rates;
 mod retention;
 mod stacks;
 mod suite;
+mod training;
 mod websocket;
 
 mod floor;
@@ -46,6 +47,7 @@ mod portal;
 mod process;
 mod sockets;
 mod system;
+mod system_calls;
 mod table;
 mod values;
 
@@ -70,6 +72,8 @@ struct Arguments {
 enum Command {
     /// All jobs beside all peers, and growth: tables, JSON and charts. bench/run prepares it
     Suite(suite::Options),
+    /// The load from which bench/pgo takes its profile; it repeats none of the measured jobs
+    Train(training::Options),
     /// Instructions per request by part, counted by callgrind, beside the accepted counts
     Instructions(instructions::Options),
     /// CPU time, throughput and latency of Turnpike and nginx as reverse proxies
@@ -169,6 +173,7 @@ async fn main() -> anyhow::Result<()> {
 async fn run(command: Command) -> anyhow::Result<()> {
     match command {
         Command::Suite(options) => Box::pin(suite::run(options)).await,
+        Command::Train(options) => Box::pin(training::run(options)).await,
         Command::Instructions(options) => Box::pin(instructions::run(options)).await,
         Command::Proxy(options) => Box::pin(proxy::run(options)).await,
         Command::Phases(options) => Box::pin(phases::run(options)).await,

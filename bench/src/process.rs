@@ -93,6 +93,23 @@ impl Process {
         Ok(())
     }
 
+    /// Waits until the process has this number of children, and returns their IDs and its own.
+    pub(crate) async fn with_children(
+        &self,
+        count: usize,
+        timeout: Duration,
+    ) -> anyhow::Result<Vec<u32>> {
+        let begin = Instant::now();
+        loop {
+            let children = crate::system::children(self.pid)?;
+            if children.len() >= count {
+                return Ok([children, vec![self.pid]].concat());
+            }
+            anyhow::ensure!(begin.elapsed() < timeout, "it lacks workers after {timeout:?}");
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    }
+
     /// Kills the process with SIGKILL, and waits until it is gone.
     pub(crate) async fn kill(mut self) -> anyhow::Result<()> {
         self.child.kill().await.with_context(|| format!("cannot kill process {}", self.pid))

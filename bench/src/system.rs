@@ -42,43 +42,67 @@ pub(crate) fn reaped_cpu_time(pid: u32) -> anyhow::Result<Duration> {
     Ok(TICK * fields.skip(13).take(2).map(str::parse::<u32>).sum::<Result<u32, _>>()?)
 }
 
-/// The number of children of a process.
-pub(crate) fn children(pid: u32) -> anyhow::Result<usize> {
-    Ok(processes()?.iter().filter(|process| process.parent == pid).count())
+/// The IDs of a process's children.
+pub(crate) fn children(pid: u32) -> anyhow::Result<Vec<u32>> {
+    Ok(processes()?.iter().filter(|it| it.parent == pid).map(|it| it.pid).collect())
 }
 
 /// Measures the CPU time of some processes more finely than [`cpu_time`], for short runs. It misses
 /// their descendants, and threads that end meanwhile.
-pub(crate) struct Stopwatch {
-    pids: Vec<u32>,
-    /// Nanoseconds that each thread had used at the start.
-    threads: BTreeMap<PathBuf, u64>,
-}
+pub(crate) struct Stopwatch(ByThread);
 
 impl Stopwatch {
     /// Begins to measure; fails if a process is gone.
     pub(crate) fn start(pids: &[u32]) -> anyhow::Result<Stopwatch> {
-        let mut threads = BTreeMap::new();
-        for pid in pids {
-            let listed = std::fs::read_dir(format!("/proc/{pid}/task"));
-            for thread in listed.with_context(|| format!("process {pid} is gone"))? {
-                let file = thread?.path().join("schedstat");
-                let line = std::fs::read_to_string(&file).unwrap_or_default();
-                if let Some(Ok(used)) = line.split(' ').next().map(str::parse) {
-                    threads.insert(file, used);
-                }
-            }
-            anyhow::ensure!(!threads.is_empty(), "this kernel has no /proc/{pid}/schedstat");
-        }
-        Ok(Stopwatch { pids: pids.to_vec(), threads })
+        ByThread::start(pids, "schedstat", |line| line.split(' ').next()?.parse().ok()).map(Self)
     }
 
     /// CPU time since the start, user and system.
     pub(crate) fn used(&self) -> anyhow::Result<Duration> {
-        let now = Stopwatch::start(&self.pids)?.threads;
-        let before = |thread| self.threads.get(thread).copied().unwrap_or_default();
-        let used = now.iter().map(|(thread, used)| used.saturating_sub(before(thread)));
-        Ok(Duration::from_nanos(used.sum()))
+        self.0.increase().map(Duration::from_nanos)
+    }
+}
+
+/// A counter that Linux has for each thread of some processes.
+pub(crate) struct ByThread {
+    pids: Vec<u32>,
+    file: &'static str,
+    parse: fn(&str) -> Option<u64>,
+    at_start: BTreeMap<PathBuf, u64>,
+}
+
+impl ByThread {
+    /// Begins to count how often a thread has slept, and so had to be woken.
+    pub(crate) fn wake_ups(pids: &[u32]) -> anyhow::Result<ByThread> {
+        ByThread::start(pids, "status", |status| {
+            let mut lines = status.lines();
+            lines.find_map(|it| it.strip_prefix("voluntary_ctxt_switches:"))?.trim().parse().ok()
+        })
+    }
+
+    fn start(
+        pids: &[u32],
+        file: &'static str,
+        parse: fn(&str) -> Option<u64>,
+    ) -> anyhow::Result<ByThread> {
+        let mut at_start = BTreeMap::new();
+        for pid in pids {
+            let listed = std::fs::read_dir(format!("/proc/{pid}/task"));
+            for thread in listed.with_context(|| format!("process {pid} is gone"))? {
+                let path = thread?.path().join(file);
+                let count = parse(&std::fs::read_to_string(&path).unwrap_or_default());
+                at_start.extend(count.map(|count| (path, count)));
+            }
+            anyhow::ensure!(!at_start.is_empty(), "this kernel has no /proc/{pid}/{file}");
+        }
+        Ok(ByThread { pids: pids.to_vec(), file, parse, at_start })
+    }
+
+    /// The sum over all threads since the start.
+    pub(crate) fn increase(&self) -> anyhow::Result<u64> {
+        let now = ByThread::start(&self.pids, self.file, self.parse)?.at_start;
+        let before = |thread| self.at_start.get(thread).copied().unwrap_or_default();
+        Ok(now.iter().map(|(thread, count)| count.saturating_sub(before(thread))).sum())
     }
 }
 

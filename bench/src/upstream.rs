@@ -41,6 +41,12 @@ pub(crate) const UPLOAD_PATH: &str = "/upload";
 /// The path whose response is delayed by [`DELAY`].
 pub(crate) const SLOW_PATH: &str = "/slow";
 const DELAY: Duration = Duration::from_millis(20);
+/// The path whose response is a stream of [`EVENTS`] server-sent events, [`EVENT_PAUSE`] apart.
+pub(crate) const EVENTS_PATH: &str = "/events";
+const EVENTS: u32 = 5;
+const EVENT_PAUSE: Duration = Duration::from_millis(2);
+/// The start of the paths that go on with the size of their response's body, in bytes.
+pub(crate) const SIZED_PATH: &str = "/sized/";
 /// The start of the paths of Lambda's `Invoke`. The function's response contains the usual body.
 pub(crate) const INVOKE_PATH: &str = "/2015-03-31/functions/";
 static INVOKED: LazyLock<Vec<u8>> = LazyLock::new(|| {
@@ -137,6 +143,8 @@ async fn serve(mut stream: TcpStream) -> anyhow::Result<()> {
             } else if request.path == SLOW_PATH {
                 tokio::time::sleep(DELAY).await;
                 stream.write_all(&usual).await?;
+            } else if request.path.starts_with(EVENTS_PATH) {
+                send_events(&mut stream).await?;
             } else if request.path == UPLOAD_PATH {
                 stream.write_all(&answer(&format!("{UPLOAD_PATH}/{}", request.body))).await?;
             } else if request.path.starts_with(INVOKE_PATH) {
@@ -158,6 +166,18 @@ async fn serve(mut stream: TcpStream) -> anyhow::Result<()> {
         }
         filled += read;
     }
+}
+
+async fn send_events(stream: &mut TcpStream) -> std::io::Result<()> {
+    let head = "HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\nTransfer-Encoding: chunked";
+    stream.write_all(format!("{head}\r\n\r\n").as_bytes()).await?;
+    for number in 1..=EVENTS {
+        tokio::time::sleep(EVENT_PAUSE).await;
+        let event = format!("id: {number}\ndata: {{\"text\":\"{}\"}}\n\n", "x".repeat(180));
+        let end = if number == EVENTS { "0\r\n\r\n" } else { "" };
+        stream.write_all(format!("{:x}\r\n{event}\r\n{end}", event.len()).as_bytes()).await?;
+    }
+    Ok(())
 }
 
 struct Request<'a> {
@@ -194,7 +214,9 @@ fn answer(path: &str) -> Vec<u8> {
 
 fn body(path: &str) -> String {
     let start = format!("{{\"path\":{},\"fill\":\"", serde_json::Value::from(path));
-    let size = if path == LARGE_PATH { LARGE_BODY } else { BODY };
+    let sized = path.strip_prefix(SIZED_PATH).and_then(|rest| rest.split(['/', '?']).next());
+    let usual = if path == LARGE_PATH { LARGE_BODY } else { BODY };
+    let size = sized.and_then(|size| size.parse().ok()).unwrap_or(usual).min(LARGE_BODY);
     let fill = "x".repeat(size.saturating_sub(start.len() + 2));
     format!("{start}{fill}\"}}")
 }

@@ -167,6 +167,14 @@ impl Admin {
         Ok(())
     }
 
+    /// Lets the API's stage pass WebSocket connections on.
+    pub(crate) async fn pass_websockets(&self, api: &Api) -> anyhow::Result<()> {
+        let arn = format!("arn:aws:apigateway:us-east-1::/restapis/{}/stages/{STAGE}", api.id);
+        let path = format!("/tags/{}", arn.replace(':', "%3A").replace('/', "%2F"));
+        let tags = json!({ "tags": { "websocket-passthrough": "on" } });
+        self.send(Method::PUT, &path, tags.to_string()).await.map(drop)
+    }
+
     /// Creates an API key in a usage plan whose limits are never reached.
     pub(crate) async fn key(&self, api: &Api) -> anyhow::Result<Key> {
         let plan = json!({

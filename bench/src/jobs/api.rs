@@ -47,23 +47,7 @@ fn description(upstream: impl Display) -> String {
         "x-amazon-apigateway-request-validators": {
             "all": { "validateRequestBody": true, "validateRequestParameters": true },
         },
-        "components": {
-            "schemas": { "Items": model() },
-            "securitySchemes": {
-                "key": { "type": "apiKey", "name": "x-api-key", "in": "header" },
-                "sigv4": {
-                    "type": "apiKey", "name": "Authorization", "in": "header",
-                    "x-amazon-apigateway-authtype": "awsSigv4",
-                },
-                "pool": {
-                    "type": "apiKey", "name": "Authorization", "in": "header",
-                    "x-amazon-apigateway-authtype": "cognito_user_pools",
-                    "x-amazon-apigateway-authorizer": {
-                        "type": "cognito_user_pools", "providerARNs": [POOL],
-                    },
-                },
-            },
-        },
+        "components": { "schemas": { "Items": model() }, "securitySchemes": security_schemes() },
         "paths": {
             "/plain": forward("/", json!([])),
             "/large": forward(upstream::LARGE_PATH, json!([])),
@@ -78,6 +62,24 @@ fn description(upstream: impl Display) -> String {
         },
     })
     .to_string()
+}
+
+/// The schemes `key`, `sigv4` and `pool`.
+pub(crate) fn security_schemes() -> Value {
+    json!({
+        "key": { "type": "apiKey", "name": "x-api-key", "in": "header" },
+        "sigv4": {
+            "type": "apiKey", "name": "Authorization", "in": "header",
+            "x-amazon-apigateway-authtype": "awsSigv4",
+        },
+        "pool": {
+            "type": "apiKey", "name": "Authorization", "in": "header",
+            "x-amazon-apigateway-authtype": "cognito_user_pools",
+            "x-amazon-apigateway-authorizer": {
+                "type": "cognito_user_pools", "providerARNs": [POOL],
+            },
+        },
+    })
 }
 
 /// The model of [`body`].

@@ -2,7 +2,7 @@
 
 pub(crate) mod api;
 pub(crate) mod browser;
-mod http_api;
+pub(crate) mod http_api;
 mod issuer;
 pub(crate) mod monitored;
 mod pools;
@@ -11,6 +11,7 @@ pub(crate) mod web_acl;
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use anyhow::Context as _;
 use tempfile::TempDir;
@@ -22,6 +23,7 @@ use crate::gateway::keys;
 use crate::gateway::turnpike::{self, Addresses, Launch, Node};
 use crate::load::{Call, SERVER_NAME};
 use crate::output;
+use crate::process::Process;
 use crate::upstream::Upstream;
 use issuer::Issuer;
 pub(crate) use pools::Pool;
@@ -29,6 +31,22 @@ use signature::Signer;
 
 /// Maximum length of a body that gateways read whole before they forward it, in bytes.
 const BUFFERED: usize = 64 * 1024;
+/// Timeout for a backend to listen.
+const READY_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// How a site's nodes are started.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Settings {
+    /// With this number of workers, a collector for traces, and only warnings in the log.
+    Quiet(u32),
+    /// With [`Settings::WORKERS`] workers and the defaults, as an operator starts them.
+    Usual,
+}
+
+impl Settings {
+    /// Number of workers with the usual settings.
+    pub(crate) const WORKERS: u32 = 2;
+}
 
 /// What all gateways of a run have in common: cores, upstream, certificate and issuer of tokens.
 pub(crate) struct Fixture {
@@ -63,14 +81,29 @@ impl Fixture {
         Ok(Fixture { program, cores, upstream, pool, certificate, issuer, directory })
     }
 
+    /// Starts a backend by one of this program's commands, and returns where it listens.
+    pub(crate) async fn backend(&self, name: &str) -> anyhow::Result<(Process, SocketAddr)> {
+        let mut command = cores::pinned(&std::env::current_exe()?, &self.cores.load);
+        command.arg(name);
+        let mut process = Process::spawn(command, &self.directory.path().join(name))?;
+        let address = process.announced("listening ", READY_TIMEOUT).await?.parse()?;
+        Ok((process, address))
+    }
+
     /// Starts a node with one worker on the gateways' core.
     pub(crate) async fn site(&self) -> anyhow::Result<Site> {
         self.site_by(cores::pinned(&self.program, &self.cores.gateway)).await
     }
 
     /// Like [`site`](Self::site), with a program and the API that one kind of request needs.
-    pub(crate) async fn site_for(&self, kind: Kind, program: &Path) -> anyhow::Result<Site> {
-        let mut site = self.site_by(cores::pinned(program, &self.cores.gateway)).await?;
+    pub(crate) async fn site_for(
+        &self,
+        kind: Kind,
+        program: &Path,
+        settings: Settings,
+    ) -> anyhow::Result<Site> {
+        let command = cores::pinned(program, &self.cores.gateway);
+        let mut site = self.site_with(command, settings).await?;
         let (admin, node) = (&site.admin, site.node.addresses);
         if kind == Kind::Pool {
             site.api =
@@ -80,16 +113,18 @@ impl Fixture {
             site.api = monitored::deploy(admin, balancer, monitored::LOGGED).await?;
             site.key = admin.key(&site.api).await?;
             web_acl::protect(&site.api, node.admin, node.gateway).await?;
+        } else if kind == Kind::Events {
+            site.api = http_api::transparent(admin, self.upstream.address).await?;
         }
         Ok(site)
     }
 
     /// Like [`site`](Self::site), by a command that ends with the turnpike program.
     pub(crate) async fn site_by(&self, command: Command) -> anyhow::Result<Site> {
-        self.site_with(command, 1).await
+        self.site_with(command, Settings::Quiet(1)).await
     }
 
-    /// Adds a node with one worker on the gateways' core to a site's cluster.
+    /// Adds a node on the gateways' core to a site's cluster.
     pub(crate) async fn join(
         &self,
         site: &Site,
@@ -100,23 +135,29 @@ impl Fixture {
             cores::pinned(program, &self.cores.gateway),
             site.directory.path().join(format!("node-{number}")),
         );
-        self.node(command, 1, data, Some(site.node.addresses.cluster)).await
+        self.node(command, site.settings, data, Some(site.node.addresses.cluster)).await
     }
 
     async fn node(
         &self,
         mut command: Command,
-        workers: u32,
+        settings: Settings,
         data: PathBuf,
         join: Option<SocketAddr>,
     ) -> anyhow::Result<(Node, Listeners)> {
         // Variables, which earlier releases ignore. The upstream stands in for a collector, and for
         // Lambda.
-        for name in ["TURNPIKE_TRACES_TO", "AWS_ENDPOINT_URL_LAMBDA"] {
-            command.env(name, format!("http://{}", self.upstream.address));
-        }
+        let upstream = format!("http://{}", self.upstream.address);
+        command.env("AWS_ENDPOINT_URL_LAMBDA", &upstream);
         command.env("AWS_ACCESS_KEY_ID", "bench").env("AWS_SECRET_ACCESS_KEY", "bench");
-        command.env("RUST_LOG", std::env::var("RUST_LOG").as_deref().unwrap_or("warn"));
+        let workers = match settings {
+            Settings::Quiet(workers) => {
+                command.env("TURNPIKE_TRACES_TO", upstream);
+                command.env("RUST_LOG", std::env::var("RUST_LOG").as_deref().unwrap_or("warn"));
+                workers
+            }
+            Settings::Usual => Settings::WORKERS,
+        };
         let launch = Launch {
             program: &self.program,
             data,
@@ -135,11 +176,15 @@ impl Fixture {
         Ok((node, listeners))
     }
 
-    /// Like [`site_by`](Self::site_by), with this number of workers.
-    pub(crate) async fn site_with(&self, command: Command, workers: u32) -> anyhow::Result<Site> {
+    /// Like [`site_by`](Self::site_by), with these settings.
+    pub(crate) async fn site_with(
+        &self,
+        command: Command,
+        settings: Settings,
+    ) -> anyhow::Result<Site> {
         let directory = tempfile::tempdir().context("cannot make a temporary directory")?;
         let (node, listeners) =
-            self.node(command, workers, directory.path().join("node"), None).await?;
+            self.node(command, settings, directory.path().join("node"), None).await?;
         let admin = Admin::new(node.addresses.admin)?;
         let (api, key) = api::deploy(&admin, self.upstream.address).await?;
         let http_api = http_api::deploy(&admin, self.upstream.address, &self.issuer.url).await;
@@ -147,7 +192,19 @@ impl Fixture {
         let traced = monitored::deploy(&admin, self.upstream.address, monitored::TRACED).await?;
         let user = Signer::user(node.addresses.admin).await.context("cannot create a user")?;
 
-        Ok(Site { node, listeners, admin, api, http_api, logged, traced, key, user, directory })
+        Ok(Site {
+            node,
+            listeners,
+            admin,
+            api,
+            http_api,
+            logged,
+            traced,
+            key,
+            user,
+            settings,
+            directory,
+        })
     }
 
     /// A file with the keys or tokens of this number of callers, for [`Call::callers`].
@@ -194,6 +251,7 @@ impl Fixture {
                 Call { header: browser::headers(), ..get(&format!("plain{}", browser::QUERY)) }
             }
             Kind::Slow => get("slow"),
+            Kind::Events => get("events"),
             Kind::Lambda => get("lambda"),
             Kind::Mix => Call {
                 header: vec![key, browser::AGENT.to_owned()],
@@ -233,6 +291,7 @@ pub(crate) struct Site {
     logged: Api,
     traced: Api,
     user: Signer,
+    settings: Settings,
     directory: TempDir,
 }
 
@@ -252,7 +311,7 @@ pub(crate) struct Listeners {
     pub(crate) tls: SocketAddr,
 }
 
-/// A kind of request. The upstream responds with 1 KB to all but `Large`.
+/// A kind of request. The upstream responds with 1 KB to all but `Large` and `Events`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     /// A GET request that is forwarded.
@@ -267,6 +326,8 @@ pub(crate) enum Kind {
     Browser,
     /// To a backend that responds after 20 ms.
     Slow,
+    /// Through a transparent API, to a backend that responds with a stream of events.
+    Events,
     /// To a pool of three targets.
     Pool,
     /// To a function, through a Lambda proxy integration.

@@ -12,7 +12,7 @@ use crate::gateway::admin::{Admin, Api, STAGE};
 pub(crate) const GROUP: &str = "bench";
 
 /// An access log in the common log format.
-pub(super) const LOGGED: &[(&str, &str)] = &[
+pub(crate) const LOGGED: &[(&str, &str)] = &[
     ("/accessLogSettings/destinationArn", "arn:aws:logs:us-east-1:000000000000:log-group:bench"),
     (
         "/accessLogSettings/format",
@@ -31,10 +31,20 @@ pub(super) async fn deploy(
     settings: &[(&str, &str)],
 ) -> anyhow::Result<Api> {
     let api = api::deploy_without_key(admin, upstream).await?;
+    apply(admin, &api, settings).await?;
+    Ok(api)
+}
+
+/// Changes settings of an API's stage.
+pub(crate) async fn apply(
+    admin: &Admin,
+    api: &Api,
+    settings: &[(&str, &str)],
+) -> anyhow::Result<()> {
     let patch = settings
         .iter()
         .map(|(path, value)| json!({ "op": "replace", "path": path, "value": value }));
     let body = json!({ "patchOperations": patch.collect::<Value>() });
     admin.call(Method::PATCH, &format!("/restapis/{}/stages/{STAGE}", api.id), body).await?;
-    Ok(api)
+    Ok(())
 }

@@ -52,12 +52,13 @@ impl Pool {
     /// Creates a load balancer on the node with this admin address. Returns its host name when all
     /// upstreams are healthy.
     pub(crate) async fn declared(&self, node: SocketAddr) -> anyhow::Result<String> {
-        Self::declare(node, &HOSTS, self.port, &[]).await
+        Self::declare(node, "bench", &HOSTS, self.port, &[]).await
     }
 
-    /// Like [`declared`](Self::declared), for any targets and with further members of their group.
+    /// Like [`declared`](Self::declared), for any name and targets, and with further members of their group.
     pub(crate) async fn declare(
         node: SocketAddr,
+        name: &str,
         hosts: &[Ipv4Addr],
         port: u16,
         more: &[(&str, &str)],
@@ -67,7 +68,7 @@ impl Pool {
             query(node, service, action, members).await
         };
         let port = port.to_string();
-        let (name, http, port) = (("Name", "bench"), ("Protocol", "HTTP"), ("Port", &*port));
+        let (name, http, port) = (("Name", name), ("Protocol", "HTTP"), ("Port", &*port));
         let members = [name, http, port, ("TargetType", "ip"), ("VpcId", "vpc-1")];
         let created = elb("CreateTargetGroup", &[&members, more].concat()).await?;
         let group = ("TargetGroupArn", element(&created, "TargetGroupArn")?);

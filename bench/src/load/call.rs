@@ -53,6 +53,9 @@ pub(crate) struct Call {
     /// Choose the callers one after the other instead
     #[arg(long, requires = "callers")]
     pub(crate) in_turn: bool,
+    /// With --rate: send requests at random times, not at equal intervals
+    #[arg(long)]
+    pub(crate) at_random: bool,
     /// Another port of the URL's host, which gets an equal part of the connections; may be repeated
     #[arg(long, value_name = "PORT", conflicts_with = "http2")]
     pub(crate) other_port: Vec<u16>,
@@ -101,6 +104,7 @@ impl Call {
             .args(self.streams.map(|count| format!("--streams={count}")))
             .args(self.grpc.then_some("--grpc"));
         command.args(self.in_turn.then_some("--in-turn"));
+        command.args(self.at_random.then_some("--at-random"));
         command.args(self.other_port.iter().map(|port| format!("--other-port={port}")));
         for (flag, file) in
             [("--trust", &self.trust), ("--each", &self.each), ("--callers", &self.callers)]

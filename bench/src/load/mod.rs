@@ -71,7 +71,7 @@ pub(crate) struct Options {
     #[arg(long)]
     on_cue: bool,
     /// Give up on a request after two seconds, and print the outcomes of each second
-    #[arg(long, conflicts_with = "on_cue")]
+    #[arg(long, conflicts_with_all = ["on_cue", "at_random"])]
     impatient: bool,
 }
 
@@ -93,9 +93,11 @@ pub(crate) async fn run(options: Options) -> anyhow::Result<()> {
     }
     let (stopwatch, start) = (Stopwatch::start(&options.watch)?, Instant::now());
     let end = start + Duration::from_secs(options.seconds);
-    let pace = Arc::new(
-        options.rate.map_or_else(|| Pace::free(end), |rate| Pace::fixed(rate, start, end)),
-    );
+    let pace = Arc::new(match options.rate {
+        Some(rate) if options.call.at_random => Pace::random(rate, start, end),
+        Some(rate) => Pace::fixed(rate, start, end),
+        None => Pace::free(end),
+    });
     if ends_on_cue {
         let pace = Arc::clone(&pace);
         std::thread::spawn(move || {
@@ -172,8 +174,12 @@ impl Load {
         cores: &str,
     ) -> anyhow::Result<Found> {
         let (body, header) = (body.map(str::to_owned), headers.to_vec());
-        let call = Call { body, header, ..Call::get(url.to_owned()) };
-        let output = self.command(&call, cores)?.stdin(Stdio::null()).output().await;
+        self.repeat(&Call { body, header, ..Call::get(url.to_owned()) }, cores).await
+    }
+
+    /// Like [`send`](Self::send), for any call.
+    pub(crate) async fn repeat(self, call: &Call, cores: &str) -> anyhow::Result<Found> {
+        let output = self.command(call, cores)?.stdin(Stdio::null()).output().await;
         found(&printed(output)?).context("the load generator's JSON lacks a figure")
     }
 

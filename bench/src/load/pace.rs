@@ -1,7 +1,8 @@
-//! When the next request is due: immediately, or on a fixed schedule.
+//! When the next request is due: immediately, or on a schedule.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::collections::VecDeque;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use tokio::sync::Semaphore;
@@ -14,19 +15,22 @@ pub(crate) enum Pace {
         end: Instant,
     },
     /// At a fixed rate over all connections.
-    Fixed(Schedule),
+    Fixed(Arc<Schedule>),
 }
 
-/// Requests that are due at equal intervals. The connection that has been idle longest takes the
-/// next one. If none is idle, the request is sent late, and its latency is still counted from when
-/// it was due.
+/// The requests that are due. The connection that has been idle longest takes the next one. If none
+/// is idle, the request is sent late, and its latency is still counted from when it was due.
 pub(crate) struct Schedule {
-    start: Instant,
-    interval: Duration,
-    due: Arc<Semaphore>,
-    given: Arc<AtomicU64>,
-    taken: Arc<AtomicU64>,
-    is_stopped: Arc<AtomicBool>,
+    /// Has a permit for each of the `times`.
+    due: Semaphore,
+    times: Mutex<VecDeque<Instant>>,
+    is_stopped: AtomicBool,
+}
+
+impl Schedule {
+    fn times(&self) -> MutexGuard<'_, VecDeque<Instant>> {
+        self.times.lock().unwrap_or_else(PoisonError::into_inner)
+    }
 }
 
 impl Pace {
@@ -35,40 +39,43 @@ impl Pace {
         Pace::Free { end }
     }
 
-    /// A fixed number of requests per second between two times.
+    /// A fixed number of requests per second between two times, at equal intervals.
     pub(crate) fn fixed(rate: u32, start: Instant, end: Instant) -> Pace {
-        let schedule = Schedule {
-            start,
-            interval: Duration::from_secs(1) / rate.max(1),
-            due: Arc::new(Semaphore::new(0)),
-            given: Arc::default(),
-            taken: Arc::default(),
-            is_stopped: Arc::default(),
-        };
-        let (interval, due) = (schedule.interval, schedule.due.clone());
-        let (given, taken) = (schedule.given.clone(), schedule.taken.clone());
-        let is_stopped = schedule.is_stopped.clone();
+        Pace::with_intervals(move || Duration::from_secs(1) / rate.max(1), start, end)
+    }
+
+    /// The same mean rate from callers who know nothing of each other (a Poisson process).
+    pub(crate) fn random(rate: u32, start: Instant, end: Instant) -> Pace {
+        Pace::with_intervals(move || exponential(rate, rand::random()), start, end)
+    }
+
+    fn with_intervals(
+        interval: impl Fn() -> Duration + Send + 'static,
+        start: Instant,
+        end: Instant,
+    ) -> Pace {
+        let (times, is_stopped) = Default::default();
+        let schedule = Arc::new(Schedule { due: Semaphore::new(0), times, is_stopped });
+        let pace = Pace::Fixed(Arc::clone(&schedule));
         // The runtime's timers have a resolution of one millisecond, too coarse for a schedule; a
         // sleeping thread is late by some 60 µs.
         std::thread::spawn(move || {
             let mut next = start;
-            while next < end && !is_stopped.load(Ordering::Relaxed) {
+            while next < end && !schedule.is_stopped.load(Ordering::Relaxed) {
                 std::thread::sleep(next.saturating_duration_since(Instant::now()));
-                given.fetch_add(1, Ordering::Relaxed);
-                due.add_permits(1);
-                next += interval;
+                schedule.times().push_back(next);
+                schedule.due.add_permits(1);
+                next += interval();
             }
             // Due requests are still sent if a connection becomes idle in time; closing the channel
             // would drop them.
             let patience = Instant::now() + Duration::from_secs(1);
-            while taken.load(Ordering::Relaxed) < given.load(Ordering::Relaxed)
-                && Instant::now() < patience
-            {
+            while !schedule.times().is_empty() && Instant::now() < patience {
                 std::thread::sleep(Duration::from_millis(1));
             }
-            due.close();
+            schedule.due.close();
         });
-        Pace::Fixed(schedule)
+        pace
     }
 
     /// Ends a fixed schedule early.
@@ -84,8 +91,7 @@ impl Pace {
             Pace::Free { end } => Some(Instant::now()).filter(|now| now < end),
             Pace::Fixed(schedule) => {
                 schedule.due.acquire().await.ok()?.forget();
-                let turn = schedule.taken.fetch_add(1, Ordering::Relaxed);
-                Some(schedule.start + schedule.interval * u32::try_from(turn).unwrap_or(u32::MAX))
+                schedule.times().pop_front()
             }
         }
     }
@@ -95,12 +101,14 @@ impl Pace {
     pub(crate) fn unsent(&self) -> u64 {
         match self {
             Pace::Free { .. } => 0,
-            Pace::Fixed(schedule) => schedule
-                .given
-                .load(Ordering::Relaxed)
-                .saturating_sub(schedule.taken.load(Ordering::Relaxed)),
+            Pace::Fixed(schedule) => schedule.times().len() as u64,
         }
     }
+}
+
+/// Maps a uniform number below 1 to the time between two random events at this rate per second.
+fn exponential(rate: u32, uniform: f64) -> Duration {
+    Duration::from_secs_f64((1.0 - uniform).ln().abs() / f64::from(rate.max(1)))
 }
 
 #[cfg(test)]
@@ -118,6 +126,14 @@ mod tests {
         let expected: Vec<Duration> = (0..turns.len() as u64).map(Duration::from_millis).collect();
         assert_eq!(turns, expected);
         assert_eq!(turns.len() as u64 + pace.unsent(), 20);
+    }
+
+    #[test]
+    fn random_intervals_keep_the_rate() {
+        let intervals = (0..2000).map(|step| exponential(200, (f64::from(step) + 0.5) / 2000.0));
+        let (short, long): (Vec<_>, Vec<_>) = intervals.partition(|it| it.as_millis() < 5);
+        assert_eq!(short.len(), 1264, "1 - 1/e of them are shorter than the mean");
+        assert_eq!(short.iter().chain(&long).sum::<Duration>().as_secs_f64().round(), 10.0);
     }
 
     #[tokio::test]

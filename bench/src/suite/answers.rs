@@ -53,15 +53,20 @@ pub(super) async fn for_relay(
 }
 
 async fn check_body(fixture: &Fixture, kind: Kind, call: &Call) -> anyhow::Result<()> {
+    compare(kind, &fetch(call).await?, &fetch(&direct(fixture, kind)).await?.1)
+}
+
+/// The request that a gateway sends to the upstream.
+pub(super) fn direct(fixture: &Fixture, kind: Kind) -> Call {
     let path = match kind {
         Kind::Large => upstream::LARGE_PATH,
+        Kind::Events => upstream::EVENTS_PATH,
         Kind::Posted => &format!("/{QUERY}"),
         Kind::Post(bytes) => &format!("{}/{bytes}", upstream::UPLOAD_PATH),
         Kind::Browser | Kind::Mix => &format!("/{}", browser::QUERY),
         _ => "/",
     };
-    let direct = Call::get(format!("http://{}{path}", fixture.upstream.address));
-    compare(kind, &fetch(call).await?, &fetch(&direct).await?.1)
+    Call::get(format!("http://{}{path}", fixture.upstream.address))
 }
 
 fn compare(kind: Kind, (status, body): &(u16, Vec<u8>), upstream: &[u8]) -> anyhow::Result<()> {
@@ -69,11 +74,17 @@ fn compare(kind: Kind, (status, body): &(u16, Vec<u8>), upstream: &[u8]) -> anyh
     let is_equal = match kind {
         // The template wraps the upstream's document.
         Kind::Full => parse(body)["whole"] == parse(upstream),
+        Kind::Events => !events(upstream).is_empty() && events(body) == events(upstream),
         _ => body == upstream,
     };
     let body = String::from_utf8_lossy(body);
     anyhow::ensure!(*status == 200 && is_equal, "not the upstream's answer: {status} {body:.100}");
     Ok(())
+}
+
+/// The lines of a stream of events, without the sizes of its chunks.
+fn events(chunked: &[u8]) -> Vec<&[u8]> {
+    chunked.split(|byte| *byte == b'\n').filter(|line| line.contains(&b':')).collect()
 }
 
 async fn fetch(call: &Call) -> anyhow::Result<(u16, Vec<u8>)> {
@@ -93,6 +104,7 @@ mod tests {
             (Kind::Plain, 502, "[1]", false),
             (Kind::Full, 200, r#"{"whole": [1]}"#, true),
             (Kind::Full, 200, "[1]", false),
+            (Kind::Events, 200, "[1]", false),
         ] {
             assert_eq!(compare(kind, &(status, body.into()), b"[1]").is_ok(), is_equal, "{body}");
         }

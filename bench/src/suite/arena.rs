@@ -7,7 +7,7 @@ use anyhow::Context as _;
 use super::job::Job;
 use super::peers::{Peer, Proxy, Setup};
 use super::results::Costs;
-use crate::jobs::{Fixture, Kind, Site, browser};
+use crate::jobs::{Fixture, Kind, Site};
 use crate::load::{Call, Load, Measured, Ready};
 
 /// Number of connections of a load, unless its job is about another.
@@ -18,8 +18,6 @@ pub(super) struct Arena {
     pub(super) fixture: Fixture,
     /// Another build of Turnpike to compare with.
     pub(super) baseline: Option<PathBuf>,
-    /// Whether the loads train a profile-guided build.
-    pub(super) is_training: bool,
     /// Whether duels begin on new nodes, and so include the callers' first requests.
     pub(super) is_cold: bool,
     /// The peers that are wanted and there.
@@ -87,17 +85,12 @@ impl Arena {
 
     /// One round of one gateway, at a fixed rate or at full speed; fails if a request failed.
     pub(super) async fn round(&self, side: &Side, rate: Option<u32>) -> anyhow::Result<Measured> {
-        self.ready(side, rate).await?.measure().await
+        self.ready(side, rate, self.seconds).await?.measure().await
     }
 
-    async fn ready(&self, side: &Side, rate: Option<u32>) -> anyhow::Result<Ready> {
-        let (mut call, mut connections) = (side.call.clone(), side.connections);
-        if self.is_training {
-            call.header.extend(browser::SHORT_FIELDS.map(str::to_owned));
-            connections = connections.div_ceil(4);
-        }
-        let load = Load { connections, seconds: self.seconds, rate };
-        load.prepare(&call, &side.pids, &self.fixture.cores.load).await
+    async fn ready(&self, side: &Side, rate: Option<u32>, seconds: u64) -> anyhow::Result<Ready> {
+        let load = Load { connections: side.connections, seconds, rate };
+        load.prepare(&side.call, &side.pids, &self.fixture.cores.load).await
     }
 
     /// Loads two gateways at the same time, so that whatever disturbs one disturbs the other.
@@ -107,9 +100,21 @@ impl Arena {
         peer: &Side,
         rounds: u32,
     ) -> anyhow::Result<Costs> {
+        self.duel_for(ours, peer, rounds, self.seconds).await
+    }
+
+    /// The same with rounds of this duration.
+    pub(super) async fn duel_for(
+        &self,
+        ours: &Side,
+        peer: &Side,
+        rounds: u32,
+        seconds: u64,
+    ) -> anyhow::Result<Costs> {
         let mut costs = Vec::new();
         for _ in 0..rounds {
-            let (ours, peer) = tokio::join!(self.ready(ours, None), self.ready(peer, None));
+            let (ours, peer) =
+                tokio::join!(self.ready(ours, None, seconds), self.ready(peer, None, seconds));
             let (ours, peer) = (ours.context("Turnpike")?, peer.context("the peer")?);
             let (ours, peer) = tokio::join!(ours.measure(), peer.measure());
             costs.push((ours.context("Turnpike")?.cpu_us, peer.context("the peer")?.cpu_us));

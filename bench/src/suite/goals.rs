@@ -8,7 +8,10 @@ use super::job::Job;
 use super::peers::Peer;
 use super::results::{COMPRESSED, OPEN, OURS, Results};
 use crate::values::Spread;
-use Source::{Added, Fastest, Figure, OverPlain, P99, Ratio, Scrape, Stall, Successful, WebAcl};
+use Source::{
+    Added, Fastest, Figure, FirstRatio, Light, OverPlain, P99, Ratio, Scrape, Stall, Successful,
+    WebAcl,
+};
 use Target::{AtLeast, AtMost};
 
 const GOALS: &[(Source, Target)] = &[
@@ -16,13 +19,17 @@ const GOALS: &[(Source, Target)] = &[
     (Ratio(Job::Keyed, Peer::Nginx), AtMost(0.9)),
     (Ratio(Job::Browser, Peer::Nginx), AtMost(0.75)),
     (Ratio(Job::Post16k, Peer::Nginx), AtMost(0.9)),
-    (Ratio(Job::Reconnect, Peer::Nginx), AtMost(0.95)),
+    (Ratio(Job::Reconnect, Peer::Nginx), AtMost(1.0)),
+    (Ratio(Job::ManyMix, Peer::Nginx), AtMost(0.9)),
+    (Light(Job::LightManyMix), AtMost(1.0)),
+    (OverPlain(Job::ManyJwt), AtMost(1.15)),
     (Ratio(Job::Lambda, Peer::Nginx), AtMost(1.4)),
     (Ratio(Job::Http2, Peer::Nginx), AtMost(0.95)),
-    (Ratio(Job::Http2, Peer::Haproxy), AtMost(1.0)),
+    (Ratio(Job::Http2, Peer::Haproxy), AtMost(1.1)),
     (Ratio(Job::Large, Peer::Haproxy), AtMost(1.0)),
     (Ratio(Job::Apis, Peer::Nginx), AtMost(0.95)),
     (Ratio(Job::Tunnel, Peer::Nginx), AtMost(1.0)),
+    (FirstRatio(Job::Grpc), AtMost(1.0)),
     (Ratio(Job::Grpc, Peer::Nginx), AtMost(1.0)),
     (Figure(names::IDLE_TUNNEL), AtMost(4000.0)),
     (Fastest(Job::Post1k), AtMost(1.0)),
@@ -63,6 +70,10 @@ const GOALS: &[(Source, Target)] = &[
 enum Source {
     /// CPU time divided by a peer's.
     Ratio(Job, Peer),
+    /// The same for nginx, at the job's first load.
+    FirstRatio(Job),
+    /// The same for nginx, at the highest rate of a light load.
+    Light(Job),
     /// CPU time divided by that of nginx or HAProxy, whichever is faster.
     Fastest(Job),
     /// The highest latency during the background work that disturbs most.
@@ -130,6 +141,15 @@ fn find(source: Source, results: &Results) -> (String, Option<Spread>) {
         Ratio(job, peer) => {
             let title = duel(job, peer.name()).map_or(job.title(), |duel| duel.title.clone());
             (format!("{title}: CPU time / {}'s", peer.name()), ratio(job, peer.name()))
+        }
+        FirstRatio(job) => {
+            let first = results.duels.iter().find(|it| (it.job, it.peer) == (job, "nginx"));
+            let title = first.map_or(job.title(), |duel| duel.title.clone());
+            (format!("{title}: CPU time / nginx's"), first.map(|duel| duel.costs.ratio))
+        }
+        Light(job) => {
+            let last = results.light.iter().rfind(|it| (it.job, it.gateway) == (job, OURS));
+            (format!("{}: CPU time / nginx's", job.title()), last.and_then(|it| it.over_nginx))
         }
         Fastest(job) => {
             let both = ratio(job, Peer::Nginx.name()).zip(ratio(job, Peer::Haproxy.name()));

@@ -64,6 +64,16 @@ pub(super) enum Job {
     ManyJwt,
     /// The mix, with more callers and nodes
     ManyMix,
+    /// Plain proxy at a light load
+    LightPlain,
+    /// API keys at a light load
+    LightKeyed,
+    /// The mix at a light load
+    LightMix,
+    /// The mix at a light load, with more callers and nodes
+    LightManyMix,
+    /// A transparent stream of events
+    LightEvents,
     /// A WebSocket echo through a tunnel
     Tunnel,
     /// A unary gRPC call over TLS
@@ -113,17 +123,24 @@ impl Job {
         value.and_then(|value| value.get_help().map(ToString::to_string)).unwrap_or_default()
     }
 
-    /// The job that this one repeats with more callers and nodes, or else this one.
+    /// The job that this one repeats at another load, or else this one.
     pub(super) fn base(self) -> Job {
         match self {
-            Job::ManyKeyed => Job::Keyed,
+            Job::LightPlain => Job::Plain,
+            Job::ManyKeyed | Job::LightKeyed => Job::Keyed,
             Job::ManyJwt => Job::Jwt,
-            Job::ManyMix => Job::Mix,
+            Job::ManyMix | Job::LightMix | Job::LightManyMix => Job::Mix,
             other => other,
         }
     }
 
-    /// The request of a job that is a duel.
+    /// Whether its requests arrive at random times, and leave the gateways mostly idle.
+    pub(super) fn is_light(self) -> bool {
+        use Job::{LightEvents, LightKeyed, LightManyMix, LightMix, LightPlain};
+        matches!(self, LightPlain | LightKeyed | LightMix | LightManyMix | LightEvents)
+    }
+
+    /// The request of a job that repeats one.
     pub(super) fn request(self) -> Option<Kind> {
         Some(match self.base() {
             Job::Plain | Job::Crowd => Kind::Plain,
@@ -148,6 +165,7 @@ impl Job {
             Job::Pool => Kind::Pool,
             Job::Lambda => Kind::Lambda,
             Job::Mix => Kind::Mix,
+            Job::LightEvents => Kind::Events,
             _ => return None,
         })
     }

@@ -5,6 +5,7 @@ mod disturbed;
 mod duels;
 mod growth;
 mod latency;
+mod light;
 mod overload;
 mod passthrough;
 mod workers;
@@ -13,6 +14,7 @@ mod answers;
 mod arena;
 mod job;
 mod peers;
+mod workload;
 
 mod chart;
 mod goals;
@@ -20,7 +22,7 @@ mod report;
 mod results;
 mod slope;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
@@ -60,10 +62,9 @@ pub(crate) struct Options {
     /// What `cargo bench --bench templates --bench policies` has printed
     #[arg(long, value_name = "FILE")]
     steps: Option<PathBuf>,
-    /// Send other requests than the measured ones, to train a profile-guided build: they have a
-    /// browser's header fields, and use a quarter of the connections
-    #[arg(long)]
-    training: bool,
+    /// The name of the build in the results [default: from the program's directory]
+    #[arg(long, value_name = "NAME")]
+    build: Option<String>,
     /// Number of callers in the jobs that have most
     #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     callers: u32,
@@ -88,6 +89,7 @@ pub(crate) struct Options {
 pub(crate) async fn run(options: Options) -> anyhow::Result<()> {
     let mut results = Results { machine: system::machine(), ..Results::default() };
     let arena = arena(&options, &mut results).await?;
+    results.build = options.build.clone().unwrap_or_else(|| build_of(&arena.fixture.program));
     let directory = options.results.join(system::processor_kind());
     report::save(&results, &directory)?;
     let (jobs, begin) = (options::chosen(&options.jobs), Instant::now());
@@ -109,6 +111,15 @@ pub(crate) async fn run(options: Options) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// The name of a program's build, by where cargo or `bench/pgo` has put it.
+fn build_of(program: &Path) -> String {
+    let directory = program.parent().unwrap_or(program);
+    let builds =
+        [("pgo/dist", "packaged"), ("dist", "dist"), ("release", "release"), ("debug", "debug")];
+    let found = builds.into_iter().find(|(end, _)| directory.ends_with(end));
+    found.map_or("unknown", |(_, name)| name).to_owned()
+}
+
 async fn arena(options: &Options, results: &mut Results) -> anyhow::Result<Arena> {
     let fixture = Fixture::start(options.common.turnpike.as_deref()).await?;
     let (peers_in, mut peers) = (std::path::absolute(&options.peers_in)?, Vec::new());
@@ -125,11 +136,9 @@ async fn arena(options: &Options, results: &mut Results) -> anyhow::Result<Arena
     let (rounds, seconds) = (options.rounds.unwrap_or(rounds), options.seconds.unwrap_or(seconds));
     let (rounds, seconds) = options.cold.map_or((rounds, seconds), |seconds| (1, seconds));
     results.round_seconds = seconds;
-    let (baseline, is_training) = (options.baseline.clone(), options.training);
     Ok(Arena {
         fixture,
-        baseline,
-        is_training,
+        baseline: options.baseline.clone(),
         is_cold: options.cold.is_some(),
         peers,
         peers_in,
@@ -145,8 +154,12 @@ async fn measure(
     options: &Options,
     results: &mut Results,
 ) -> anyhow::Result<()> {
-    if let Some(kind) = job.request() {
-        return Box::pin(duels::run(arena, job, kind, results)).await;
+    match job.request() {
+        Some(kind) if job.is_light() => {
+            return Box::pin(light::run(arena, job, kind, results)).await;
+        }
+        Some(kind) => return Box::pin(duels::run(arena, job, kind, results)).await,
+        None => {}
     }
     match job {
         Job::Tunnel => Box::pin(passthrough::tunnel(arena, results)).await,

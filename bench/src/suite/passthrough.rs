@@ -1,10 +1,8 @@
 //! WebSocket tunnels and gRPC calls, beside nginx. Each job has a load without concurrency too, in
-//! which nothing can be batched. The goals apply to the last load.
+//! which nothing can be batched.
 
-use std::net::{Ipv4Addr, SocketAddr};
-use std::time::Duration;
+use std::net::Ipv4Addr;
 
-use reqwest::Method;
 use serde_json::json;
 
 use super::arena::{Arena, CONNECTIONS, Side};
@@ -12,20 +10,18 @@ use super::commands::names;
 use super::job::Job;
 use super::peers::{Peer, Proxy, Setup};
 use super::results::{Costs, Duel, Figure, Results};
-use crate::gateway::admin::{Api, STAGE};
+use crate::gateway::admin::Api;
 use crate::jobs::{Kind, Listeners, Pool, Site};
 use crate::load::Call;
 use crate::process::Process;
+use crate::system;
 use crate::values::Spread;
 use crate::websocket::{Load, Target};
-use crate::{cores, system};
 
 /// Number of idle tunnels. Each takes two of nginx's `worker_connections`.
 const IDLE_TUNNELS: u32 = 3000;
 /// Length of a call's message in each direction, in bytes.
 const MESSAGE: usize = 200;
-/// Timeout for an upstream to listen.
-const READY_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Both gateways in front of one upstream.
 struct Gateways {
@@ -42,16 +38,15 @@ impl Gateways {
             return Ok(None);
         }
         let fixture = &arena.fixture;
-        let mut command = cores::pinned(&std::env::current_exe()?, &fixture.cores.load);
-        command.arg(if job == Job::Grpc { "grpc-upstream" } else { "websocket-yardstick" });
-        let mut upstream = Process::spawn(command, &fixture.directory.path().join("echo.log"))?;
-        let address: SocketAddr = upstream.announced("listening ", READY_TIMEOUT).await?.parse()?;
+        let backend = if job == Job::Grpc { "grpc-upstream" } else { "websocket-yardstick" };
+        let (upstream, address) = fixture.backend(backend).await?;
         let mut site = fixture.site().await?;
         let mut host = address.to_string();
         if job == Job::Grpc {
             let members = [("ProtocolVersion", "GRPC"), ("Matcher.GrpcCode", "0")];
             host = Pool::declare(
                 site.node.addresses.admin,
+                "bench",
                 &[Ipv4Addr::LOCALHOST],
                 address.port(),
                 &members,
@@ -82,11 +77,7 @@ async fn deploy(site: &Site, host: &str) -> anyhow::Result<Api> {
     let api = Api { id: site.admin.import(document.to_string()).await?, resource: String::new() };
     site.admin.deploy(&api).await?;
     site.admin.throttle(&api, 1_000_000).await?;
-    let arn = format!("arn:aws:apigateway:us-east-1::/restapis/{}/stages/{STAGE}", api.id);
-    let path = format!("/tags/{}", arn.replace(':', "%3A").replace('/', "%2F"));
-    site.admin
-        .send(Method::PUT, &path, json!({ "tags": { "websocket-passthrough": "on" } }).to_string())
-        .await?;
+    site.admin.pass_websockets(&api).await?;
     Ok(api)
 }
 

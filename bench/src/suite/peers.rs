@@ -10,7 +10,7 @@ use tokio::process::Command;
 
 use super::job::Job;
 use crate::gateway::{self, keys};
-use crate::jobs::{Fixture, Kind, Listeners, Site, web_acl};
+use crate::jobs::{Fixture, Kind, Listeners, Settings, Site, web_acl};
 use crate::process::{self, Process};
 use crate::{cores, options};
 
@@ -73,6 +73,8 @@ pub(super) enum Setup {
     For(Kind),
     /// The same with this number of API keys.
     WithKeys(Kind, u32),
+    /// The same with the workers of [`Settings::Usual`], in nginx.
+    Usual(Kind, u32),
     /// Plain requests and reloads, for which nginx needs its master process.
     Reloads,
     /// Tunnels and gRPC calls to the upstream with this port, in nginx.
@@ -101,6 +103,7 @@ impl Peer {
     pub(super) fn does(self, job: Job) -> bool {
         match self {
             Peer::Nginx => true,
+            _ if job.is_light() => false,
             Peer::Relay => RELAYED.contains(&job),
             _ if REAL_TRAFFIC.contains(&job) => self == Peer::Haproxy,
             Peer::Envoy => job != Job::Apis,
@@ -166,8 +169,9 @@ impl Peer {
     ) -> anyhow::Result<Proxy> {
         let (template, arguments) = self.files().context("this peer is no proxy")?;
         let [plain, tls] = gateway::free_addresses()?;
+        let workers = if matches!(setup, Setup::Usual(..)) { Settings::WORKERS } else { 1 };
         let (setup, count) = match setup {
-            Setup::WithKeys(kind, count) => (Setup::For(kind), count),
+            Setup::WithKeys(kind, count) | Setup::Usual(kind, count) => (Setup::For(kind), count),
             other => (other, KEYS),
         };
         let keys: Vec<_> = (0..count).map(keys::value).chain([site.key.value.clone()]).collect();
@@ -182,7 +186,8 @@ impl Peer {
         let values: [(&str, &[String]); _] = [
             ("@IF_MIX@", &only_if(is_mix)),
             ("@IF_POOL@", &only_if(is_mix || setup == Setup::For(Kind::Pool))),
-            ("@UNLESS_RELOADS@", &only_if(setup != Setup::Reloads)),
+            ("@IF_ALONE@", &only_if(setup != Setup::Reloads && workers == 1)),
+            ("@WORKERS@", &[workers.to_string()]),
             ("@BLOCK@", &if is_mix { web_acl::blocks() } else { Vec::new() }),
             ("@API@", &[site.api.path_of("")]),
             ("@PORT@", &[plain.port().to_string()]),
@@ -210,13 +215,19 @@ impl Peer {
         for address in [plain, tls] {
             process.listening(address, READY_TIMEOUT).await.with_context(|| process::tail(&log))?;
         }
-        Ok(Proxy { listeners: Listeners { plain, tls }, process, _directory: directory })
+        let pids = match workers {
+            1 => vec![process.pid()],
+            _ => process.with_children(workers as usize, READY_TIMEOUT).await?,
+        };
+        Ok(Proxy { listeners: Listeners { plain, tls }, pids, process, _directory: directory })
     }
 }
 
 /// A running proxy.
 pub(super) struct Proxy {
     pub(super) listeners: Listeners,
+    /// The process and its workers.
+    pub(super) pids: Vec<u32>,
     pub(super) process: Process,
     _directory: TempDir,
 }

@@ -7,7 +7,9 @@ use serde_json::{Value, json};
 use super::arena::CONNECTIONS;
 use super::chart;
 use super::goals::{self, Goal, Target};
-use super::results::{Disturbed, Duel, Figure, FirstUse, Latency, OURS, Overload, Results};
+use super::results::{
+    Disturbed, Duel, Figure, FirstUse, Idle, Latency, Light, OURS, Overload, Results,
+};
 use super::slope::{self, Series};
 use crate::values::{Spread, short};
 use crate::{options, output, table};
@@ -33,7 +35,7 @@ pub(super) fn save(results: &Results, directory: &Path) -> anyhow::Result<()> {
         ("results.json", format!("{:#}\n", document(results))),
         ("requests.svg", duel_chart(results)),
         ("latency.svg", latency_chart(results)),
-        ("growth.svg", chart::growth(&results.machine, &results.growth)),
+        ("growth.svg", chart::growth(&results.label(), &results.growth)),
     ] {
         output::save(&directory.join(name), &text)?;
     }
@@ -53,7 +55,7 @@ pub(super) fn page(results: &Results, goals: &[Goal]) -> String {
     let mut section = |title: &str, text: &str, head: &[&str], rows: Vec<Vec<String>>| {
         if !rows.is_empty() {
             let table = table::render(head, &rows);
-            page += &format!("\n## {title}\n\n{text}\n\nOn {}:\n\n{table}", results.machine);
+            page += &format!("\n## {title}\n\n{text}\n\nOn {}:\n\n{table}", results.label());
         }
     };
     section(
@@ -74,6 +76,8 @@ pub(super) fn page(results: &Results, goals: &[Goal]) -> String {
         &FIRST_USE_COLUMNS,
         results.first_uses.iter().map(first_use).collect(),
     );
+    section("Light loads", LIGHT, &LIGHT_COLUMNS, results.light.iter().map(light).collect());
+    section("Without requests", IDLE, &IDLE_COLUMNS, results.idle.iter().map(idle).collect());
     section(
         "Latency at fixed rates",
         LATENCY,
@@ -140,6 +144,42 @@ const FIRST_USE_COLUMNS: [&str; 3] = ["job", "CPU µs of all nodes", "MiB of one
 
 fn first_use(one: &FirstUse) -> Vec<String> {
     vec![one.title.clone(), short(one.cpu_us), one.resident_mib.to_string()]
+}
+
+const LIGHT: &str = "Requests arrive at random times. Both gateways have two workers, and run at the same time on one core. \
+    Counts are per request, and include background work. Latency is in addition to that without a gateway.";
+const LIGHT_COLUMNS: [&str; 9] = [
+    "job",
+    "requests/s",
+    "gateway",
+    "CPU µs",
+    "/ nginx",
+    "p50 ms",
+    "p99 ms",
+    "wake-ups",
+    "system calls",
+];
+
+fn light(one: &Light) -> Vec<String> {
+    vec![
+        one.title.clone(),
+        one.rate.to_string(),
+        one.gateway.to_owned(),
+        short(one.cpu_us.median),
+        one.over_nginx.map(range).unwrap_or_default(),
+        short(one.added_p50_ms.median),
+        range(one.added_p99_ms),
+        short(one.wake_ups.median),
+        one.system_calls.map(short).unwrap_or_default(),
+    ]
+}
+
+const IDLE: &str = "The gateways of the light loads, before their first round. Counts are per second, and for all nodes.";
+const IDLE_COLUMNS: [&str; 5] = ["job", "gateway", "CPU ms", "wake-ups", "system calls"];
+
+fn idle(Idle { title, gateway, cpu_ms, wake_ups, system_calls }: &Idle) -> Vec<String> {
+    let calls = system_calls.map(short).unwrap_or_default();
+    vec![title.clone(), (*gateway).into(), short(*cpu_ms), short(*wake_ups), calls]
 }
 
 fn latency(one: &Latency) -> Vec<String> {
@@ -214,7 +254,7 @@ fn duel_chart(results: &Results) -> String {
         (duels[0].title.clone(), [(OURS, 1.0)].into_iter().chain(peers).collect())
     });
     let title = "CPU time per request, in multiples of Turnpike's; shorter is better";
-    chart::bars(title, &results.machine, &panels.collect::<Vec<_>>())
+    chart::bars(title, &results.label(), &panels.collect::<Vec<_>>())
 }
 
 fn latency_chart(results: &Results) -> String {
@@ -224,5 +264,5 @@ fn latency_chart(results: &Results) -> String {
         (format!("{} % of nginx's capacity: {}/s", all[0].percent, all[0].rate), bars.collect())
     });
     let title = "p99 in ms of the gateways that keep up; shorter is better";
-    chart::bars(title, &results.machine, &panels.collect::<Vec<_>>())
+    chart::bars(title, &results.label(), &panels.collect::<Vec<_>>())
 }

@@ -19,12 +19,16 @@ pub(super) const OPEN: &str = "Turnpike, plain";
 #[derive(Default, Serialize)]
 pub(super) struct Results {
     pub(super) machine: String,
+    /// The name of Turnpike's build.
+    pub(super) build: String,
     /// Duration of a round, in seconds.
     pub(super) round_seconds: u64,
     /// The peers' versions.
     pub(super) peers: BTreeMap<&'static str, String>,
     pub(super) duels: Vec<Duel>,
     pub(super) first_uses: Vec<FirstUse>,
+    pub(super) light: Vec<Light>,
+    pub(super) idle: Vec<Idle>,
     pub(super) latencies: Vec<Latency>,
     pub(super) disturbed: Vec<Disturbed>,
     pub(super) overloads: Vec<Overload>,
@@ -37,6 +41,11 @@ pub(super) struct Results {
 }
 
 impl Results {
+    /// The machine and the build, which every table and chart names.
+    pub(super) fn label(&self) -> String {
+        format!("{}, with the {} build", self.machine, self.build)
+    }
+
     /// Returns the value of a measurement, or notes that it has failed.
     pub(super) fn unless_failed<T>(&mut self, what: &str, result: anyhow::Result<T>) -> Option<T> {
         let note = |error| {
@@ -90,6 +99,34 @@ impl Costs {
             added_us: of(|round| round.0 - round.1),
         }
     }
+}
+
+/// One gateway at a light load. Counts are per request, and include background work.
+#[derive(Serialize)]
+pub(super) struct Light {
+    pub(super) job: Job,
+    pub(super) title: String,
+    /// The mean number of requests per second.
+    pub(super) rate: u32,
+    pub(super) gateway: &'static str,
+    pub(super) cpu_us: Spread,
+    /// The CPU time divided by nginx's in the same round.
+    pub(super) over_nginx: Option<Spread>,
+    /// Latency less that of the same load without a gateway.
+    pub(super) added_p50_ms: Spread,
+    pub(super) added_p99_ms: Spread,
+    pub(super) wake_ups: Spread,
+    pub(super) system_calls: Option<f64>,
+}
+
+/// One gateway without requests. Counts are per second.
+#[derive(Serialize)]
+pub(super) struct Idle {
+    pub(super) title: String,
+    pub(super) gateway: &'static str,
+    pub(super) cpu_ms: f64,
+    pub(super) wake_ups: f64,
+    pub(super) system_calls: Option<f64>,
 }
 
 /// One gateway alone at a fixed rate.

@@ -11,7 +11,7 @@ use super::arena::{Arena, CONNECTIONS, Side};
 use super::job::Job;
 use super::results::{Figure, Results};
 use crate::cores;
-use crate::jobs::Kind;
+use crate::jobs::{Kind, Settings};
 use crate::load::{Load, Ready};
 use crate::values::Spread;
 
@@ -24,7 +24,8 @@ pub(super) async fn run(arena: &Arena, results: &mut Results) -> anyhow::Result<
     let all = format!("{},{}", fixture.cores.gateway, fixture.cores.load);
     let (mut sites, mut sides) = (Vec::new(), Vec::new());
     for workers in [1, 1, 2] {
-        let site = fixture.site_with(cores::pinned(&fixture.program, &all), workers).await?;
+        let command = cores::pinned(&fixture.program, &all);
+        let site = fixture.site_with(command, Settings::Quiet(workers)).await?;
         let side = arena.side(Kind::Keyed, &site)?;
         answers::check(fixture, Kind::Keyed, &side.call).await?;
         sides.push(side);

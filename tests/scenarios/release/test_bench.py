@@ -172,3 +172,18 @@ def test_the_suite_compares_many_callers_and_nodes_with_the_floor(tmp_path):
     found = [(it["peer"], it["title"].endswith("3 nodes")) for it in report["duels"]]
     assert found == [("relay", True), ("relay", False), ("relay", True)]
     assert [it["cpu_us"] > 0 for it in report["first_uses"]] == [True] * 3
+
+
+@pytest.mark.alone
+def test_light_loads_report_latency_and_wake_ups_and_an_idle_node(tmp_path):
+    jobs = ["--jobs", "light-events", "--rounds", "1", "--seconds", "1"]
+    peers = ["--peers", "nginx", "--peers-in", tmp_path]
+    report = measure("suite", *jobs, *peers, "--results", tmp_path)
+    assert [it["rate"] for it in report["light"]] == [200, 2000]
+    assert all(it["cpu_us"]["median"] > 0 < it["wake_ups"]["median"] for it in report["light"])
+    assert [it["wake_ups"] > 0 for it in report["idle"]] == [True]
+
+
+def test_every_kind_of_request_in_the_training_is_served():
+    answers = measure("train", "--seconds", "2", "--percent", "5")["answers"]
+    assert answers["account"] > 0 and answers["calls"] > 0 and answers["echo"] > 0
