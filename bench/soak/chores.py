@@ -1,9 +1,10 @@
 """Periodic work: an event source, deployments, scrapes and an operator's commands."""
 
 import collections
+import json
 
 import functions
-from conftest import eventually
+from conftest import eventually, replace
 from http_apis import HttpApi, url
 from pacing import Step
 from passthrough import command
@@ -44,6 +45,15 @@ def deployments(rig: Rig) -> Step:
     return step
 
 
+def changes(rig: Rig) -> Step:
+    """Makes one commit."""
+    client = rig.first.client()
+    key = client.create_api_key(name="changing")["id"]
+    return lambda number: client.update_api_key(
+        apiKey=key, patchOperations=replace("/description", str(number))
+    )
+
+
 def scrapes(rig: Rig) -> Step:
     def step(_: int) -> None:
         assert all(node.figures() for node in rig.ready), "a node exports no metrics"
@@ -58,6 +68,15 @@ def backup(rig: Rig) -> Step:
 
 def cluster_status(rig: Rig) -> Step:
     return lambda _: command(rig.pick(), "cluster", "status")
+
+
+def problems(rig: Rig) -> Step:
+    def step(_: int) -> None:
+        # Its exit status says whether there are problems, as during a restart.
+        done = rig.pick().command("status", "--output", "json")
+        assert json.loads(done.stdout), done.stderr
+
+    return step
 
 
 def upgrade_check(rig: Rig) -> Step:

@@ -9,6 +9,8 @@ from typing import NamedTuple
 WARM_UP_SECONDS = 180
 #: A series needs this many samples after the warm-up.
 MIN_SAMPLES = 18
+#: The age from which a process's memory must have leveled off.
+LEVEL_SECONDS = 1800
 #: The workload that bypasses the nodes, and shows the machine's noise.
 REFERENCE = "direct"
 
@@ -29,6 +31,9 @@ TOLERANCES = {
     "p99 ms": Tolerance(0.50, 5),
 }
 
+#: The tolerance for memory that has leveled off.
+LEVEL = {"RssAnon MiB": Tolerance(0.02, 2)}
+
 Sample = dict[str, float]
 #: The samples of each node by process ID, oldest process first. A workload has one series.
 History = dict[str, dict[int, list[Sample]]]
@@ -43,8 +48,14 @@ class Check(NamedTuple):
     limit: float
 
 
-def compare(subject: str, span: str, early: list[Sample], late: list[Sample]) -> Iterator[Check]:
-    for figure, (share, amount) in TOLERANCES.items():
+def compare(
+    subject: str,
+    span: str,
+    early: list[Sample],
+    late: list[Sample],
+    tolerances: dict[str, Tolerance] = TOLERANCES,
+) -> Iterator[Check]:
+    for figure, (share, amount) in tolerances.items():
         if figure in early[0]:
             before = statistics.median(sample[figure] for sample in early)
             after = statistics.median(sample[figure] for sample in late)
@@ -58,10 +69,27 @@ def checks_of(subject: str, lifetimes: dict[int, list[Sample]]) -> Iterator[Chec
     for number, life in judged.items():
         third = len(life) // 3
         yield from compare(subject, f"within {number}", life[:third], life[-third:])
+        old_age = [it for it in life if it["age"] >= LEVEL_SECONDS]
+        if (third := len(old_age) // 3) >= MIN_SAMPLES:
+            yield from compare(
+                subject, f"late in {number}", old_age[:third], old_age[-third:], LEVEL
+            )
     for old, new in itertools.combinations(judged, 2):
         shared = min(len(judged[old]), len(judged[new]))
         ages = slice(shared // 2, shared)
         yield from compare(subject, f"between {old}, {new}", judged[old][ages], judged[new][ages])
+
+
+def levels(history: History) -> dict[str, list[float]]:
+    """The memory of each node that was never restarted, as medians of five minutes."""
+    return {
+        subject: [
+            round(statistics.median(sample["RssAnon MiB"] for sample in samples), 1)
+            for _, samples in itertools.groupby(life, lambda sample: (sample["age"] - 1) // 300)
+        ]
+        for subject, (life, *later) in ((name, it.values()) for name, it in history.items())
+        if not later and "RssAnon MiB" in life[0]
+    }
 
 
 def judge(history: History) -> tuple[str, list[Check]]:

@@ -18,7 +18,7 @@ from rig import Rig
 from signatures import signed
 from user_pools import Issuer
 
-USERS = 100
+USERS = 2000
 MANAGED_GROUPS = ("Common", "KnownBadInputs", "SQLi", "AdminProtection")
 
 
@@ -28,7 +28,7 @@ def direct(rig: Rig) -> Step:
 
 
 def jwt(rig: Rig) -> Step:
-    """Each user gets a new token every minute."""
+    """Each user gets a new token every minute. They are long, so that they overflow the cache."""
     issuer, api = Issuer(), HttpApi(rig.nodes)
     authorizer = api.call(
         "create_authorizer",
@@ -42,7 +42,8 @@ def jwt(rig: Rig) -> Step:
 
     @functools.lru_cache(USERS)
     def headers(user: int, minute: int) -> dict[str, str]:
-        return {"Authorization": issuer.token("own", sub=str(user), exp=(minute + 5) * 60)}
+        claims = {"sub": str(user), "exp": (minute + 60) * 60, "groups": "g" * 6000}
+        return {"Authorization": issuer.token("own", None, **claims)}
 
     return lambda number: client.get("/", headers(number % USERS, int(time.time() / 60)))
 
@@ -113,15 +114,16 @@ def guest_pool(rig: Rig) -> str:
     pool, cognito = made["IdentityPoolId"], "cognito-identity.amazonaws.com"
     condition = {"StringEquals": {f"{cognito}:aud": pool}}
     trusted = trust({"Federated": cognito}, "sts:AssumeRoleWithWebIdentity", Condition=condition)
-    role = iam.create_role(RoleName="guest", AssumeRolePolicyDocument=trusted)["Role"]["Arn"]
+    name = "guest-" + pool.partition(":")[2]
+    role = iam.create_role(RoleName=name, AssumeRolePolicyDocument=trusted)["Role"]["Arn"]
     invoke = policy(statement("execute-api:Invoke"))
-    iam.put_role_policy(RoleName="guest", PolicyName="invoke", PolicyDocument=invoke)
+    iam.put_role_policy(RoleName=name, PolicyName="invoke", PolicyDocument=invoke)
     pools.set_identity_pool_roles(IdentityPoolId=pool, Roles={"unauthenticated": role})
     return pool
 
 
 def identity_pool(rig: Rig) -> Step:
-    """A new guest gets credentials, and signs a request."""
+    """A new guest gets credentials, and signs a request to the node that never restarts."""
     pool, api = guest_pool(rig), HttpApi(rig.nodes)
     api.route("$default", url(rig.origin), AuthorizationType="AWS_IAM")
     clients = {node: node.client("cognito-identity") for node in rig.nodes}
@@ -130,7 +132,7 @@ def identity_pool(rig: Rig) -> Step:
         guest = clients[rig.pick()].get_id(IdentityPoolId=pool)["IdentityId"]
         keys = clients[rig.pick()].get_credentials_for_identity(IdentityId=guest)["Credentials"]
         credentials = Credentials(keys["AccessKeyId"], keys["SecretKey"], keys["SessionToken"])
-        answer = signed(rig.pick().url(api.id, "pets"), credentials)
+        answer = signed(rig.first.url(api.id, "pets"), credentials)
         assert answer.status == 200, answer.text
 
     return step

@@ -6,6 +6,8 @@ import random
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+from botocore.client import BaseClient
+
 from access_logs import DESTINATION
 from conftest import Node, eventually, replace, serve
 from connections import Http
@@ -26,6 +28,12 @@ ROLLOUT = (
 
 def today() -> str:
     return datetime.datetime.now(datetime.UTC).date().isoformat()
+
+
+def usage_total(client: BaseClient, plan: str, first_day: str) -> int:
+    period = {"startDate": first_day, "endDate": today(), "limit": 500}
+    pages = client.get_paginator("get_usage").paginate(usagePlanId=plan, **period)
+    return sum(used for page in pages for days in page["items"].values() for used, _ in days)
 
 
 class Metered:
@@ -90,12 +98,5 @@ class Metered:
 
     def check_usage(self, responses: int) -> None:
         responses += self.warm_up_requests
-        pages = self.clients[self.rig.pick()].get_paginator("get_usage")
-        period = {"startDate": self.first_day, "endDate": today(), "limit": 500}
-        total = sum(
-            used
-            for page in pages.paginate(usagePlanId=self.plan, **period)
-            for days in page["items"].values()
-            for used, _ in days
-        )
+        total = usage_total(self.clients[self.rig.pick()], self.plan, self.first_day)
         assert total == responses, f"GetUsage reports {total} requests, but {responses} got 200"

@@ -17,6 +17,16 @@ from event_sources import environment, json_server
 
 ORIGIN = "uvicorn origin:app --lifespan off --no-access-log --timeout-keep-alive 600"
 
+WORKERS = 4
+#: The memory of a node in the Helm chart, in bytes. The sizes of some caches follow from it.
+MEMORY = 1 << 30
+#: Small limits, which an hour reaches.
+LIMITS = {
+    "TURNPIKE_AUDIT_EVENTS": "2000",
+    "TURNPIKE_CLOUDWATCH_MIB": "2",
+    "TURNPIKE_LOGS_MIB": "8",
+}
+
 
 def responds(url: str) -> bool:
     with contextlib.suppress(OSError):
@@ -33,7 +43,9 @@ class Rig:
         self.certificate = directory / "tls/default.crt"
         shared = self.settings()
         own = lambda _: {
-            "environment": shared | {"TURNPIKE_TLS_GATEWAY": f"127.0.0.1:{free_port()}"}
+            "environment": shared | LIMITS | {"TURNPIKE_TLS_GATEWAY": f"127.0.0.1:{free_port()}"},
+            "workers": WORKERS,
+            "inside": ["prlimit", f"--data={MEMORY}"],
         }
         self.nodes: list[Node] = stack.enter_context(nodes(directory, 3, own))
         self.first, self.ready = self.nodes[0], self.nodes
@@ -75,7 +87,8 @@ class Rig:
         return random.choice(self.ready or self.nodes)
 
     def restart(self, turn: int) -> Node:
-        node = self.nodes[turn % len(self.nodes)]
+        """Restarts the other nodes in turn. The first one shows where memory levels off."""
+        node = self.nodes[1 + turn % (len(self.nodes) - 1)]
         print(f"restarting {node.data.name}", file=sys.stderr)
         del self.started[node]
         node.process.terminate()

@@ -11,15 +11,17 @@ import signal
 import sys
 import tempfile
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import chores
 import http_load
 import socket_load
-from flatness import Check, History, judge
+from flatness import Check, History, judge, levels
 from metered import Metered
 from pacing import Step, Workload, stop
 from rig import Rig
 from sampling import watch
+from shop import Shop
 
 #: The shares of --rate. Requests with API keys get the rest.
 SHARES = {
@@ -33,6 +35,8 @@ SHARES = {
     socket_load.grpc_calls: 0.04,
     socket_load.tunnels: 0.04,
 }
+#: The shares of --rate that the shop's streams and pages have, beside those.
+SHOP_SHARE = 0.04
 #: The seconds between the steps of workloads whose latency is not judged.
 PERIODS = {
     socket_load.broadcasts: 0.5,
@@ -41,6 +45,7 @@ PERIODS = {
     chores.deployments: 10,
     chores.scrapes: 15,
     chores.cluster_status: 30,
+    chores.problems: 30,
     chores.backup: 120,
     chores.upgrade_check: 120,
 }
@@ -49,11 +54,26 @@ SLACK, LEASE_SLACK = 0.1, 0.5
 EXIT_STATUS = {"flat": 0, "not flat": 1, "failed": 1}
 
 
-def plan(rig: Rig, metered: Metered, rate: float) -> tuple[list[Workload], list[Workload]]:
+def fill_caches(rig: Rig, count: int) -> None:
+    """Fills the caches without a setting: each worker's 4,096 signers, and 16,384 commits."""
+    for make in http_load.identity_pool, chores.changes:
+        print(f"filling caches with {count} steps of {make.__name__}", file=sys.stderr)
+        step = make(rig)
+        # Changes of one key would conflict.
+        with ThreadPoolExecutor(1 if make is chores.changes else 4) as pool:
+            list(pool.map(step, range(count)))
+
+
+def plan(
+    rig: Rig, metered: Metered, shop: Shop, rate: float
+) -> tuple[list[Workload], list[Workload]]:
     """Returns the timed workloads, starting with the API keys, and the periodic workloads."""
+    rest = 1 - sum(SHARES.values()) - 2 * SHOP_SHARE
     timed = [
-        Workload("api_keys", metered.call, rate * (1 - sum(SHARES.values())), LEASE_SLACK),
+        Workload("api_keys", metered.call, rate * rest, LEASE_SLACK),
         Workload("direct", http_load.direct(rig), rate / 10, SLACK),
+        Workload("token_streams", shop.chat, rate * SHOP_SHARE, SLACK),
+        Workload("cached_pages", shop.browse, rate * SHOP_SHARE, SLACK),
         *(
             Workload(make.__name__, make(rig), rate * share, SLACK)
             for make, share in SHARES.items()
@@ -62,14 +82,17 @@ def plan(rig: Rig, metered: Metered, rate: float) -> tuple[list[Workload], list[
     periodic = [
         Workload("rollouts", metered.roll_out, 1 / 60),
         Workload("access_log", metered.read_log, 1 / 60),
+        Workload("applies", shop.apply, 1 / 30),
+        Workload("rotations", shop.rotate, 1 / 10),
         *(Workload(make.__name__, make(rig), 1 / period) for make, period in PERIODS.items()),
     ]
     return timed, periodic
 
 
 def run(rig: Rig, options: argparse.Namespace) -> tuple[list[Workload], History]:
-    metered = Metered(rig, options.keys)
-    timed, periodic = plan(rig, metered, options.rate)
+    metered, shop = Metered(rig, options.keys), Shop(rig)
+    timed, periodic = plan(rig, metered, shop, options.rate)
+    fill_caches(rig, 2 * options.keys)
     health = Workload("health_checks", rig.check_health, 4)
     began = time.monotonic()
     end = began + options.minutes * 60
@@ -90,6 +113,7 @@ def run(rig: Rig, options: argparse.Namespace) -> tuple[list[Workload], History]
     stop([health, *timed])
     final = [
         Workload("usage_total", lambda _: metered.check_usage(timed[0].successes)),
+        Workload("tokens_total", shop.check_usage),
         Workload("nodes_running", rig.check_running),
     ]
     for workload in final:
@@ -120,11 +144,14 @@ def report(workloads: list[Workload], history: History, output: str) -> int:
         details = {
             "workloads": counts,
             "checks": [it._asdict() for it in checks],
+            "levels": levels(history),
             "samples": history,
         }
         print(json.dumps({"verdict": verdict, "flatness": flatness, **details}))
     else:
         print_tables(workloads, checks)
+        for subject, medians in levels(history).items():
+            print(f"\n{subject}, RssAnon MiB by five minutes:", *medians)
         print(f"\nflatness: {flatness}\nverdict: {verdict}")
     return EXIT_STATUS.get(verdict, 3)
 

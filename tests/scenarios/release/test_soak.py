@@ -29,6 +29,8 @@ def test_every_workload_of_the_soak_test_has_successes():
     # On a busy machine, a request can be counted and then fail.
     if workloads["api_keys"]["failures"]:
         del workloads["usage_total"]
+    if workloads["token_streams"]["failures"]:
+        del workloads["tokens_total"]
     assert "restarts" in workloads
     assert [name for name, it in workloads.items() if not it["successes"]] == [], done.stderr
 
@@ -49,6 +51,14 @@ CASES = {
     "spike": (memory(steady, lambda age: 900 if age > 1750 else 100), "flat"),
     "leak that restarts reset": (memory(rising, rising), "not flat"),
     "leak that survives restarts": (memory(steady, lambda _: 108, lambda _: 116), "not flat"),
+    "memory that levels off": (
+        memory(steady, lambda age: 100 + min(age, 1800) / 300, seconds=3600),
+        "flat",
+    ),
+    "memory that never does": (
+        memory(steady, lambda age: 100 + age / 400, seconds=3600),
+        "not flat",
+    ),
     "files": ({"node": lifetimes("open files", steady, rising)}, "not flat"),
     "slower nodes": (latency(keys=rising, direct=steady), "not flat"),
     "slower machine": (latency(keys=rising, direct=rising), "too noisy to judge"),
