@@ -70,9 +70,7 @@ impl Page {
         key: &str,
         find: impl FnOnce(&Run) -> Option<Document>,
     ) -> Option<Document> {
-        if self.fresh.may_have(key)
-            && let Some(found) = self.fresh.find(key)
-        {
+        if let Some(found) = self.fresh.find(key) {
             return found;
         }
         self.packed.may_have(key).then(|| find(&self.packed))?

@@ -102,18 +102,19 @@ impl Run {
 
     /// Decodes the entry with a key, without the cost of building the others.
     pub(super) fn find(&self, key: &str) -> Option<Option<Document>> {
-        let (bytes, wanted) = (self.unpack(), mark(key));
-        let offsets = &bytes[bytes.len() - size_of::<u32>() * self.len().div_ceil(BLOCK)..];
-        for (marks, offset) in self.marks.chunks(BLOCK).zip(offsets.as_chunks().0) {
-            if !marks.contains(&wanted) {
+        let (wanted, mut unpacked) = (mark(key), None);
+        for (block, marks) in self.marks.chunks(BLOCK).enumerate() {
+            if !has_mark(marks, wanted) {
                 continue;
             }
-            let mut input = Input::new(&bytes, u32::from_le_bytes(*offset) as usize);
-            for mark in marks {
-                let content = input.entry();
-                if *mark == wanted && input.key == key.as_bytes() {
-                    return Some(document(&bytes, content));
-                }
+            let bytes = match self.unpacked {
+                Some(_) => unpacked.get_or_insert_with(|| self.unpack()),
+                None => &self.bytes,
+            };
+            let offsets = &bytes[bytes.len() - size_of::<u32>() * self.len().div_ceil(BLOCK)..];
+            let offset = u32::from_le_bytes(offsets.as_chunks().0[block]);
+            if let Some(content) = Input::new(bytes, offset as usize).seek(key, marks.len()) {
+                return Some(document(bytes, content));
             }
         }
         None
@@ -169,8 +170,20 @@ impl Run {
 
     /// Whether it may contain a key. `false` is certain.
     pub(super) fn may_have(&self, key: &str) -> bool {
-        self.marks.contains(&mark(key))
+        has_mark(&self.marks, mark(key))
     }
+}
+
+/// Compares all marks without a branch, which the compiler does with vector instructions.
+fn has_mark(marks: &[u16], wanted: u16) -> bool {
+    marks.iter().fold(false, |found, mark| found | (*mark == wanted))
+}
+
+/// The length of the longest common prefix.
+fn shared_length(one: &[u8], other: &[u8]) -> usize {
+    let words = one.as_chunks::<8>().0.iter().zip(other.as_chunks::<8>().0);
+    let start = 8 * words.take_while(|(one, other)| one == other).count();
+    start + one[start..].iter().zip(&other[start..]).take_while(|(one, other)| one == other).count()
 }
 
 fn mark(key: &str) -> u16 {
@@ -203,7 +216,7 @@ impl Output {
             self.key.clear();
         }
         self.marks.push(mark);
-        let shared = key.iter().zip(&self.key).take_while(|(one, other)| one == other).count();
+        let shared = shared_length(key, &self.key);
         self.key.truncate(shared);
         self.key.extend_from_slice(&key[shared..]);
         self.number(shared as u64);
@@ -250,12 +263,36 @@ impl<'a> Input<'a> {
     /// Advances to the next entry.
     #[inline]
     fn entry(&mut self) -> Content<'a> {
+        let (shared, rest, content) = self.parts();
+        self.key.truncate(shared);
+        self.key.extend_from_slice(rest);
+        content
+    }
+
+    /// Finds a key among the next `count` entries of a block, without assembling their keys.
+    fn seek(&mut self, key: &str, count: usize) -> Option<Content<'a>> {
+        // The length of the prefix that the key shares with the entry before.
+        let (key, mut matched) = (key.as_bytes(), 0);
+        for _ in 0..count {
+            let (shared, rest, content) = self.parts();
+            // Otherwise the entry differs from the key where the one before did.
+            if shared <= matched {
+                matched = shared + shared_length(&key[shared..], rest);
+                if matched == key.len() && matched == shared + rest.len() {
+                    return Some(content);
+                }
+            }
+        }
+        None
+    }
+
+    /// Reads an entry: the length of its key's shared prefix, the rest of its key, and its content.
+    #[inline]
+    fn parts(&mut self) -> (usize, &'a [u8], Content<'a>) {
         let (shared, length) = (self.number(), self.number());
         let rest = self.take(length);
-        self.key.truncate(shared as usize);
-        self.key.extend_from_slice(rest);
-        let length = self.number().checked_sub(1)?;
-        Some((self.number(), self.take(length)))
+        let length = self.number().checked_sub(1);
+        (shared as usize, rest, length.map(|length| (self.number(), self.take(length))))
     }
 
     #[inline]
