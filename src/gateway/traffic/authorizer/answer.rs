@@ -156,7 +156,7 @@ impl Permission {
         let key = self.usage_key.as_ref().map_or(0, String::len);
         // Memory of a compiled pattern, for each byte of the policy's text.
         const READ: usize = 64;
-        let claims: usize = self.claims.iter().map(|(name, value)| name.len() + value.len()).sum();
+        let claims = self.claims.size();
         (self.principal.len() + self.policy_text.len() * READ + context + claims + key) as u64
     }
 

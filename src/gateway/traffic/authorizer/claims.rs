@@ -27,7 +27,7 @@ const USE: &str = "token_use";
 /// Claims by name, in the token's order. Empty if the caller has no token.
 #[derive(Debug, Default, PartialEq)]
 pub struct Claims {
-    values: Vec<(String, String)>,
+    values: Pairs,
     /// The scopes that the token has, unless it is a user pool's.
     granted: Option<Vec<String>>,
     /// Whether the values are JSON.
@@ -36,12 +36,41 @@ pub struct Claims {
     other_types: Vec<String>,
 }
 
+/// Names and values in one text, because a node keeps those of many tokens.
+#[derive(Debug, Default, PartialEq)]
+struct Pairs {
+    text: Box<str>,
+    /// Where each name and its value end.
+    ends: Box<[[u32; 2]]>,
+}
+
+impl Pairs {
+    fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.ends.iter().scan(0, |start, ends| {
+            let [name, value] = ends.map(|end| end as usize);
+            Some((&self.text[std::mem::replace(start, value)..name], &self.text[name..value]))
+        })
+    }
+}
+
+impl<N: AsRef<str>, V: AsRef<str>> FromIterator<(N, V)> for Pairs {
+    fn from_iter<I: IntoIterator<Item = (N, V)>>(pairs: I) -> Self {
+        let mut text = String::new();
+        let mut push = |part: &str| {
+            text.push_str(part);
+            text.len() as u32
+        };
+        let ends =
+            pairs.into_iter().map(|(name, value)| [name.as_ref(), value.as_ref()].map(&mut push));
+        Self { ends: ends.collect(), text: text.into() }
+    }
+}
+
 impl Claims {
     /// Writes the claims of a user pool's token, as texts.
     pub fn new(claims: &Map<String, Value>) -> Self {
-        let text = |(name, value): (&String, &Value)| Some((name.clone(), text(name, value)?));
         Self {
-            values: claims.iter().filter_map(text).collect(),
+            values: claims.iter().filter_map(|(name, it)| Some((name, text(name, it)?))).collect(),
             granted: None,
             is_json: false,
             other_types: other_types(claims),
@@ -50,7 +79,6 @@ impl Claims {
 
     /// Writes claims as JSON. Scopes are in `scope`, separated by spaces, or in `scp`.
     pub fn as_json(claims: &Map<String, Value>) -> Self {
-        let json = |(name, value): (&String, &Value)| (name.clone(), in_ascii(&value.to_string()));
         let scopes = ["scope", "scp"].iter().filter_map(|name| claims.get(*name));
         let scopes = scopes.flat_map(|value| match value {
             Value::String(text) => text.split_whitespace().map(str::to_owned).collect(),
@@ -60,7 +88,7 @@ impl Claims {
             _ => Vec::new(),
         });
         Self {
-            values: claims.iter().map(json).collect(),
+            values: claims.iter().map(|(name, it)| (name, in_ascii(&it.to_string()))).collect(),
             granted: Some(scopes.collect()),
             is_json: true,
             other_types: other_types(claims),
@@ -70,10 +98,9 @@ impl Claims {
     /// Writes claims as the texts that HTTP APIs pass on, sorted by name.
     pub fn of_http_api(claims: &Map<String, Value>) -> Self {
         let present = claims.iter().filter(|(_, value)| !value.is_null());
-        let mut values: Vec<_> =
-            present.map(|(name, value)| (name.clone(), as_in_go(value))).collect();
+        let mut values: Vec<_> = present.map(|(name, value)| (name, as_in_go(value))).collect();
         values.sort();
-        Self { values, is_json: false, ..Self::as_json(claims) }
+        Self { values: values.into_iter().collect(), is_json: false, ..Self::as_json(claims) }
     }
 
     /// The scopes of a token that a `JWT` authorizer has verified.
@@ -84,14 +111,21 @@ impl Claims {
     /// Adds what a token is for, if it does not say so itself: only tokens of Cognito do.
     pub(super) fn with_use(mut self, used_for: &str) -> Self {
         if self.get(USE).is_none() {
-            self.values.push((USE.to_owned(), used_for.to_owned()));
+            self.values = self.iter().chain([(USE, used_for)]).collect();
         }
         self
     }
 
     /// Whether there are none.
     pub fn is_empty(&self) -> bool {
-        self.values.is_empty()
+        self.values.ends.is_empty()
+    }
+
+    /// Approximate memory, in bytes.
+    pub(super) fn size(&self) -> usize {
+        let names = self.granted.iter().flatten().chain(&self.other_types);
+        let names: usize = names.map(|name| size_of::<String>() + name.capacity()).sum();
+        self.values.text.len() + size_of_val(&*self.values.ends) + names
     }
 
     /// A claim.
@@ -120,7 +154,7 @@ impl Claims {
 
     /// Names and values.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.values.iter().map(|(name, value)| (name.as_str(), value.as_str()))
+        self.values.iter()
     }
 
     /// Checks that the token is for a method with these scopes: it must have one of them. Of a user

@@ -11,6 +11,7 @@ mod identity;
 mod signature;
 mod trusted_issuers;
 mod user_pool;
+pub(crate) mod verified_tokens;
 
 pub use answer::{Malformed, Permission};
 pub use authorized::Authorized;

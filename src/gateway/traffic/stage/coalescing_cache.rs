@@ -6,7 +6,7 @@
 //! value one after the other.
 
 use std::collections::HashMap;
-use std::hash::{BuildHasher, DefaultHasher, Hasher, RandomState};
+use std::hash::RandomState;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -24,8 +24,6 @@ const TYPICAL_ENTRY: u64 = 4096;
 const TYPICAL_KEY: usize = 2048;
 /// Maximum initial capacity, in entries.
 const MAX_INITIAL_CAPACITY: usize = 100_000;
-/// Number of bytes at the end of a signed token that are hashed: 192 bits of its signature.
-const HASHED_OF_TOKEN: usize = 32;
 /// Minimum interval between searches for expired entries.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(10);
 /// Size of the largest cache that is searched, in bytes. A request waits for the search.
@@ -75,46 +73,13 @@ impl Clone for Weigh {
     }
 }
 
-/// What the keys of a cache are.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) enum Keys {
-    /// Any text, which callers may choose.
-    Texts,
-    /// Tokens, which are inserted only when their signatures are verified. Their ends tell them
-    /// apart, and the rest is compared but not hashed.
-    SignedTokens,
-}
-
-/// The standard library's hashing, for the part of a key that [`Keys`] says.
-#[derive(Clone)]
-struct Hashing<H>(H, Keys);
-
-impl BuildHasher for Hashing<RandomState> {
-    type Hasher = Hashing<DefaultHasher>;
-
-    fn build_hasher(&self) -> Self::Hasher {
-        Hashing(self.0.build_hasher(), self.1)
-    }
-}
-
-impl Hasher for Hashing<DefaultHasher> {
-    fn write(&mut self, bytes: &[u8]) {
-        self.0.write(match self.1 {
-            Keys::Texts => bytes,
-            Keys::SignedTokens => &bytes[bytes.len().saturating_sub(HASHED_OF_TOKEN)..],
-        });
-    }
-
-    fn finish(&self) -> u64 {
-        self.0.finish()
-    }
-}
-
 /// Cached values of one kind, by key.
 pub struct CoalescingCache<V: Weighed> {
     /// Maximum size in bytes.
     pub(super) size: u64,
-    entries: Entries<Key, Arc<Entry<V>>, Weigh, Hashing<RandomState>>,
+    /// No other cache of this process has it.
+    number: u64,
+    entries: Entries<Key, Arc<Entry<V>>, Weigh, RandomState>,
     /// Keys whose values are being computed. The receivers' channel closes when that has ended.
     computing: Mutex<HashMap<Key, watch::Receiver<()>>>,
     /// The latest flush that was applied, by its number in the catalog.
@@ -141,15 +106,13 @@ pub struct Reservation<V: Weighed> {
 
 impl<V: Weighed> CoalescingCache<V> {
     pub(super) fn new(size: u64, flushes: u64) -> Self {
-        Self::of(Keys::Texts, size, flushes)
-    }
-
-    pub(super) fn of(keys: Keys, size: u64, flushes: u64) -> Self {
-        let hashing = Hashing(RandomState::new(), keys);
+        static CREATED: AtomicU64 = AtomicU64::new(0);
+        let hashing = RandomState::new();
         let items = usize::try_from(size / TYPICAL_ENTRY).unwrap_or(usize::MAX);
         let items = items.min(MAX_INITIAL_CAPACITY);
         Self {
             size,
+            number: CREATED.fetch_add(1, Ordering::Relaxed),
             entries: Entries::with(items, size, Weigh, hashing, DefaultLifecycle::default()),
             computing: Mutex::default(),
             flushes: AtomicU64::new(flushes),
@@ -190,6 +153,11 @@ impl<V: Weighed> CoalescingCache<V> {
         if self.flushes.swap(flushes, Ordering::AcqRel) != flushes {
             self.entries.clear();
         }
+    }
+
+    /// Identifies the cache until its next flush, for values that are kept elsewhere on its behalf.
+    pub(crate) fn generation(&self) -> [u64; 2] {
+        [self.number, self.flushes.load(Ordering::Acquire)]
     }
 
     /// Removes one value.
@@ -284,14 +252,14 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_token_with_the_signature_of_a_known_one_is_not_found() {
-        let cache = Arc::new(Bytes::of(Keys::SignedTokens, 1_000_000, 0));
-        let [known, forged] = ["ann", "bob"].map(|claims| format!("{claims}.{}", "s".repeat(342)));
-        insert(&cache, &known, b"1");
-        insert(&cache, "short", b"2");
-        assert_eq!(look(&cache, &forged).await, None);
-        assert_eq!(look(&cache, &known).await, Some(b"1".to_vec()));
-        assert_eq!(look(&cache, "short").await, Some(b"2".to_vec()));
+    async fn each_cache_and_each_flush_has_its_own_generation() {
+        let (one, other) = (Bytes::new(1000, 0), Bytes::new(1000, 0));
+        let before = one.generation();
+        assert_ne!(before, other.generation());
+        one.flush(0);
+        assert_eq!(before, one.generation());
+        one.flush(1);
+        assert_ne!(before, one.generation());
     }
 
     #[tokio::test(start_paused = true)]

@@ -4,10 +4,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::authorizer::verified_tokens::VERIFIED_TOKENS;
 use crate::authorizer::{Authorized, Candidate, Denied, Identity, Permission};
 use crate::execute::Backends;
 use crate::execute::state::Outcome;
-use crate::stage::{CompiledAuthorizer, Lookup};
+use crate::stage::CompiledAuthorizer;
 
 /// Checks the caller's token for a method with these scopes. One that was verified is remembered,
 /// and costs little after that.
@@ -20,24 +21,24 @@ pub(super) async fn permit(
 ) -> Result<Authorized, Denied> {
     let token = identity.token();
     let token = without_scheme(token).trim();
-    let permission = match &authorizer.cache {
-        None => Box::pin(verify(authorizer, scopes, token, backends)).await?.0,
-        Some((cache, longest)) => match cache.look_up(token).await {
-            Lookup::Hit(permission) => {
-                outcome.decided("authorizer", |_| {
-                    "cached result; the token was verified earlier".to_owned()
-                });
-                // Another method may want another kind of token.
-                permission.claims.suit(scopes)?;
-                permission
+    let remembered = (authorizer.cache.as_ref())
+        .map(|(cache, longest)| (VERIFIED_TOKENS.fingerprint(cache.generation(), token), *longest));
+    let permission = match remembered.and_then(|(token, _)| VERIFIED_TOKENS.get(token)) {
+        Some(permission) => {
+            outcome.decided("authorizer", |_| {
+                "cached result; the token was verified earlier".to_owned()
+            });
+            // Another method may want another kind of token.
+            permission.claims.suit(scopes)?;
+            permission
+        }
+        None => {
+            let (permission, left) = Box::pin(verify(authorizer, scopes, token, backends)).await?;
+            if let Some((token, longest)) = remembered {
+                VERIFIED_TOKENS.insert(token, Arc::clone(&permission), left.min(longest));
             }
-            Lookup::Miss(reservation) => {
-                let (permission, left) =
-                    Box::pin(verify(authorizer, scopes, token, backends)).await?;
-                reservation.insert(Arc::clone(&permission), left.min(*longest));
-                permission
-            }
-        },
+            permission
+        }
     };
     Ok(Authorized { permission, latency: Duration::ZERO })
 }

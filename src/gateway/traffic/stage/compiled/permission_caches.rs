@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use super::authorizer::{CompiledAuthorizer, PermissionCache};
-use crate::stage::coalescing_cache::{Keys, MAX_SWEPT};
+use crate::stage::coalescing_cache::MAX_SWEPT;
 use turnpike_model::id::DeploymentId;
 use turnpike_model::rest::Authorizer;
 
@@ -43,9 +43,7 @@ impl PermissionCaches {
         if let Some(known) = self.known.iter().find(is_same) {
             return Arc::clone(&known.permissions);
         }
-        let keys =
-            if authorizer.model.kind.has_function() { Keys::Texts } else { Keys::SignedTokens };
-        let permissions = Arc::new(PermissionCache::of(keys, MAX_CACHE_SIZE, self.flushes));
+        let permissions = Arc::new(PermissionCache::new(MAX_CACHE_SIZE, self.flushes));
         self.known.push(Known {
             deployment: deployment.clone(),
             authorizer: authorizer.model.clone(),
