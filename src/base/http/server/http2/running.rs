@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use tokio::sync::Notify;
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep_until, timeout};
 
 use super::MAX_STREAMS;
 use crate::server::timeouts::Timeouts;
@@ -20,6 +20,8 @@ pub(super) struct Running {
     number: Cell<u32>,
     /// Number of requests so far.
     begun: Cell<u64>,
+    /// When the connection last became idle.
+    idle_since: Cell<Option<Instant>>,
     /// Notified when the connection becomes busy or idle, and when it has room again.
     changed: Notify,
 }
@@ -53,25 +55,28 @@ impl Running {
 
     /// Waits until there was no request for this long.
     pub(super) async fn is_idle(&self, least: Duration) {
-        self.is_idle_for(|| least).await;
-    }
-
-    /// Waits until the client has sent no request for too long.
-    pub(super) async fn is_unused(&self, timeouts: Timeouts) {
-        self.is_idle_for(|| match self.begun() > 0 {
-            true => timeouts.idle,
-            false => timeouts.read.head,
-        })
-        .await;
-    }
-
-    async fn is_idle_for(&self, least: impl Fn() -> Duration) {
         loop {
             let changed = self.changed.notified();
-            if self.number.get() > 0 {
+            if self.is_busy() {
                 changed.await;
-            } else if timeout(least(), changed).await.is_err() {
+            } else if timeout(least, changed).await.is_err() {
                 return;
+            }
+        }
+    }
+
+    /// Waits until the client has sent no request for too long. Requests neither wake the waiting
+    /// task nor move its timer.
+    pub(super) async fn is_unused(&self, timeouts: Timeouts) {
+        if self.begun() == 0 && timeout(timeouts.read.head, self.changed.notified()).await.is_err()
+        {
+            return;
+        }
+        loop {
+            match self.idle_since.get().filter(|_| !self.is_busy()).map(|it| it + timeouts.idle) {
+                None => self.changed.notified().await,
+                Some(deadline) if deadline > Instant::now() => sleep_until(deadline).await,
+                Some(_) => return,
             }
         }
     }
@@ -79,7 +84,11 @@ impl Running {
 
 impl Drop for Place {
     fn drop(&mut self) {
-        if matches!(self.0.number.replace(self.0.number.get() - 1), 1 | MAX_STREAMS) {
+        let before = self.0.number.replace(self.0.number.get() - 1);
+        if before == 1 {
+            self.0.idle_since.set(Some(Instant::now()));
+        }
+        if matches!(before, 1 | MAX_STREAMS) {
             self.0.changed.notify_waiters();
         }
     }
