@@ -14,7 +14,7 @@ use crate::raft::{Command, Outcome};
 use crate::release::ReleaseNumber;
 use crate::roster::{self, MemberState, Roster};
 use crate::transaction::{Condition, Transaction};
-use crate::{Index, NodeId, proposal, settled};
+use crate::{Index, NodeId, pace, proposal, settled};
 
 /// Interval between checks of the records.
 const INTERVAL: Duration = Duration::from_millis(500);
@@ -35,9 +35,7 @@ enum Written {
 
 /// Keeps the records up to date for as long as the node runs.
 pub(crate) async fn run(inner: Weak<Inner>) {
-    loop {
-        tokio::time::sleep(INTERVAL).await;
-        let Some(inner) = inner.upgrade().filter(|inner| !inner.is_stopped()) else { return };
+    while let Some(inner) = pace::turn(&inner, INTERVAL).await {
         if !inner.has_leader() {
             continue;
         }

@@ -252,13 +252,19 @@ impl Cluster {
         self.inner.leader().map(|(node, _)| node).filter(|_| self.inner.has_leader())
     }
 
-    /// Paces a job that runs on the leader: waits for `interval`, and again until this node
-    /// [leads](Self::leads).
+    /// Paces a job that runs on the leader: waits until a whole number of intervals has passed since
+    /// this node [started](Self::started), and again until it [leads](Self::leads).
     pub async fn leader_tick(&self, interval: Duration) {
-        tokio::time::sleep(interval).await;
+        let turn = || tokio::time::sleep_until(crate::pace::next(self.started(), interval));
+        turn().await;
         while !self.leads() {
-            tokio::time::sleep(interval).await;
+            turn().await;
         }
+    }
+
+    /// When this node started. Periodic jobs that count from then share their wake-ups.
+    pub fn started(&self) -> tokio::time::Instant {
+        self.inner.started
     }
 
     /// Whether the cluster can commit changes, and the measured delays. No other node is asked.

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use crate::level::SHARED_VALUES;
 use crate::node::Inner;
+use crate::pace;
 use crate::store::SNAPSHOT;
 
 /// Interval between checks of the log's size.
@@ -56,9 +57,7 @@ impl LogPolicy {
 /// Checks the log's size regularly.
 pub(crate) async fn run(inner: Weak<Inner>, policy: LogPolicy) {
     let mut shared_before = None;
-    loop {
-        tokio::time::sleep(CHECK_INTERVAL).await;
-        let Some(inner) = inner.upgrade().filter(|inner| !inner.is_stopped()) else { return };
+    while let Some(inner) = pace::turn(&inner, CHECK_INTERVAL).await {
         let (log, trigger) = (&inner.log, inner.raft().trigger());
         let (entries, bytes) = log.behind_snapshot();
         // The next snapshot is smaller, and its format shows the level to `level_of_data`.

@@ -18,6 +18,7 @@ use tokio::time::Instant;
 use crate::NodeId;
 use crate::network::{Append, Heartbeat, PreVote, To};
 use crate::node::{Inner, is_majority};
+use crate::pace;
 use crate::raft::{LogId, SeededRandom, Vote};
 use crate::tasks;
 
@@ -63,7 +64,8 @@ pub(crate) async fn run_timer(inner: Weak<Inner>) {
         // Voters reject candidates until the leader's lease has expired.
         let lease = if vote.is_committed() { timing.election_max } else { Duration::ZERO };
         let heard = *inner.leader_heard.lock();
-        if Instant::now() >= restarted.max(heard + lease) + timeout + inner.allowance() {
+        let deadline = restarted.max(heard + lease) + timeout + inner.allowance();
+        if Instant::now() >= deadline {
             inner.has_lost_leader.store(true, Ordering::Release);
             let wins = wins_pre_vote(&inner).await;
             if *inner.leader_heard.lock() != heard {
@@ -72,10 +74,18 @@ pub(crate) async fn run_timer(inner: Weak<Inner>) {
                 let _ = inner.raft().trigger().elect().await;
             }
             (restarted, drawn) = (Instant::now(), None);
+            continue;
         }
-        let interval = if is_voter { timing.heartbeat / 2 } else { LEARNER_INTERVAL };
+        let interval = match (is_voter, vote.is_committed()) {
+            (false, _) => LEARNER_INTERVAL,
+            (true, false) => timing.heartbeat / 2,
+            (true, true) => pace::among_peers(&inner, timing.heartbeat),
+        };
+        let next = pace::next(inner.started, interval);
+        // The deadline of a leader or a learner moves with each turn.
+        let next = if is_voter && !inner.leads() { next.min(deadline) } else { next };
         drop(inner);
-        tokio::time::sleep(interval).await;
+        tokio::time::sleep_until(next).await;
     }
 }
 
@@ -138,8 +148,9 @@ pub(crate) async fn send_heartbeats(inner: Weak<Inner>) {
                 tasks::spawn(send_heartbeat(Arc::clone(&inner), node, vote));
             }
         }
+        let next = pace::next(inner.started, pace::among_peers(&inner, interval));
         drop(inner);
-        tokio::time::sleep(interval).await;
+        tokio::time::sleep_until(next).await;
     }
 }
 

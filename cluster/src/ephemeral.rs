@@ -16,7 +16,7 @@ use crate::membership::{self, JoinError};
 use crate::network::{AskStanding, MarkEphemeral, MembershipChange, Peers, Refused, Standing, To};
 use crate::node::{EPHEMERAL, Inner};
 use crate::transaction::{Condition, Transaction};
-use crate::{Index, NodeId};
+use crate::{Index, NodeId, pace};
 
 /// Interval between checks.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -81,9 +81,7 @@ pub(crate) async fn was_removed(peers: &Peers, members: &[String], identity: &Id
 /// Keeps this node's mark in line with its setting, and removes silent learners while it leads.
 pub(crate) async fn watch(inner: Weak<Inner>) {
     let mut absent = HashMap::new();
-    loop {
-        tokio::time::sleep(INTERVAL).await;
-        let Some(inner) = inner.upgrade().filter(|inner| !inner.is_stopped()) else { return };
+    while let Some(inner) = pace::turn(&inner, INTERVAL).await {
         let id = inner.id();
         let is_learner = inner.address_of(id).is_some() && !inner.voters().contains(&id);
         let millis = |timeout: Option<Duration>| timeout.map(|it| it.as_millis());

@@ -19,6 +19,7 @@ use tokio::time::Instant;
 use crate::NodeId;
 use crate::network::{Elect, LetGo, Ping, SendError, To};
 use crate::node::Inner;
+use crate::pace;
 use crate::raft::Vote;
 use crate::tasks;
 
@@ -171,12 +172,9 @@ async fn is_gone(inner: &Inner, node: NodeId) -> bool {
 /// Checks the leader regularly. Takes over when its process has ended and a majority of the voters
 /// agree.
 pub(crate) async fn watch_leader(inner: Weak<Inner>) {
-    loop {
-        tokio::time::sleep(CHECK_INTERVAL).await;
-        let Some(inner) = inner.upgrade() else { return };
-        if inner.is_stopped() {
-            return;
-        }
+    let mut interval = CHECK_INTERVAL;
+    while let Some(inner) = pace::turn(&inner, interval).await {
+        interval = pace::among_peers(&inner, CHECK_INTERVAL);
         let Some((leader, _)) = inner.leader().filter(|(node, _)| *node != inner.id()) else {
             continue;
         };

@@ -40,6 +40,7 @@ mod member_records;
 mod membership;
 mod messages;
 mod metrics;
+mod pace;
 mod probes;
 mod proposal;
 mod read;

@@ -19,7 +19,7 @@ use crate::node::Inner;
 use crate::proposal::{self, Failure};
 use crate::raft::{Command, Member, Outcome};
 use crate::tasks;
-use crate::{Index, NodeId, announcements, leadership, read, replacement, roster, upgrade};
+use crate::{Index, NodeId, announcements, leadership, pace, read, replacement, roster, upgrade};
 
 /// Interval between checks for an unfinished joint change.
 const JOINT_INTERVAL: Duration = Duration::from_millis(500);
@@ -75,9 +75,7 @@ impl MembershipError {
 /// Completes joint membership changes that a failed leader has left behind: until then every
 /// commit needs a majority of both configurations.
 pub(crate) async fn finish_joint_changes(inner: std::sync::Weak<Inner>) {
-    loop {
-        tokio::time::sleep(JOINT_INTERVAL).await;
-        let Some(inner) = inner.upgrade().filter(|inner| !inner.is_stopped()) else { return };
+    while let Some(inner) = pace::turn(&inner, JOINT_INTERVAL).await {
         if inner.leads() && inner.configurations().len() > 1 {
             if yields_to_last_voter(&inner, inner.voters()).await {
                 continue;

@@ -45,6 +45,8 @@ pub(crate) struct Inner {
     /// The timeout of this node, if it is an ephemeral learner.
     pub(crate) ephemeral: Option<Duration>,
     pub(crate) timing: Timing,
+    /// The time from which periodic work is [paced](crate::pace).
+    pub(crate) started: Instant,
     pub(crate) data: PathBuf,
     /// Bytes that must stay free on the disk.
     pub(crate) reserve: u64,

@@ -17,7 +17,7 @@ use crate::network::{
 };
 use crate::node::{Inner, Probed, Progress};
 use crate::release::ReleaseNumber;
-use crate::{NodeId, health, roster, tasks};
+use crate::{NodeId, health, pace, roster, tasks};
 
 /// Interval between probes of a member. Probes overlap, so the interval between responses does not
 /// depend on the round-trip time.
@@ -49,8 +49,9 @@ pub(crate) async fn run(inner: Weak<Inner>) {
         *inner.silent.lock() = has_list.then(|| silent.collect());
         timeouts.set_voters(inner.voters(), voter_delay(&inner));
         watcher.check(&inner);
+        let next = pace::next(inner.started, INTERVAL);
         drop(inner);
-        tokio::time::sleep(INTERVAL).await;
+        tokio::time::sleep_until(next).await;
     }
 }
 

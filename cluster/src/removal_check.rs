@@ -9,6 +9,7 @@ use crate::NodeId;
 use crate::identity::Identity;
 use crate::network::{AskStanding, Standing, To};
 use crate::node::Inner;
+use crate::pace;
 use crate::read;
 
 /// Interval between checks.
@@ -39,12 +40,7 @@ pub(crate) async fn membership_of(
 /// Asks the other members in turn whether this node is still one.
 pub(crate) async fn watch(inner: Weak<Inner>) {
     let mut turn = 0;
-    loop {
-        tokio::time::sleep(CHECK_INTERVAL).await;
-        let Some(inner) = inner.upgrade() else { return };
-        if inner.is_stopped() {
-            return;
-        }
+    while let Some(inner) = pace::turn(&inner, CHECK_INTERVAL).await {
         let mut others = inner.member_ids();
         // Asking other learners would connect every member to every other one in the end.
         let monitors = inner.monitors();

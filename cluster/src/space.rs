@@ -20,6 +20,7 @@ use crate::leadership;
 use crate::member_records::MEMBER_RECORDS;
 use crate::network::{AskRoom, To};
 use crate::node::Inner;
+use crate::pace;
 use crate::raft::Command;
 use crate::start_error::StartError;
 use crate::store::SNAPSHOT;
@@ -107,12 +108,7 @@ pub(crate) fn check_start(disk: &dyn Disk, data: &Path, reserve: u64) -> Result<
 /// Transfers leadership while this node leads and has no space. Only voters with space are
 /// considered, so that leadership does not move back and forth.
 pub(crate) async fn watch(inner: Weak<Inner>) {
-    loop {
-        tokio::time::sleep(CHECK_INTERVAL).await;
-        let Some(inner) = inner.upgrade() else { return };
-        if inner.is_stopped() {
-            return;
-        }
+    while let Some(inner) = pace::turn(&inner, CHECK_INTERVAL).await {
         if !inner.leads() {
             continue;
         }

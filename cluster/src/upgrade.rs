@@ -14,6 +14,7 @@ use crate::NodeId;
 use crate::level::{self, FIRST, Level, RECORDED, SHARED_VALUES};
 use crate::network::{AskLevel, Refused, To};
 use crate::node::Inner;
+use crate::pace;
 use crate::proposal;
 use crate::raft::Command;
 use crate::roster;
@@ -48,8 +49,9 @@ pub(crate) async fn watch(inner: Weak<Inner>) {
         if saves_space || may_record && lowest >= RECORDED {
             record_if_confirmed(&strong, lowest).await;
         }
+        let next = pace::next(strong.started, if asks { INTERVAL } else { REPORT_INTERVAL });
         drop(strong);
-        tokio::time::sleep(if asks { INTERVAL } else { REPORT_INTERVAL }).await;
+        tokio::time::sleep_until(next).await;
     }
 }
 

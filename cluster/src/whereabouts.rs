@@ -19,7 +19,7 @@ use crate::network::{
 use crate::node::Inner;
 use crate::release::ReleaseNumber;
 use crate::tasks;
-use crate::{NodeId, disk};
+use crate::{NodeId, disk, pace};
 
 /// The file with the monitors' last known addresses. After a rolling restart, DNS may have outdated
 /// records for all of them.
@@ -54,8 +54,9 @@ pub(crate) async fn run(inner: Weak<Inner>, seeds: Vec<String>) {
                 store(&inner, current).await;
             }
         }
+        let next = pace::next(inner.started, INTERVAL);
         drop(inner);
-        tokio::time::sleep(INTERVAL).await;
+        tokio::time::sleep_until(next).await;
     }
 }
 

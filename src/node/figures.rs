@@ -17,6 +17,7 @@ use turnpike_http::usage;
 use turnpike_model::id::{ApiId, FunctionName, UsagePlanId};
 use turnpike_observe::clock::Clock;
 use turnpike_observe::recorder::{Format, Recorder, Subject};
+use turnpike_observe::tasks::next_turn;
 use turnpike_observe::{metrics, process};
 use turnpike_rollouts::OpenRollout;
 use turnpike_traffic::balancers::Balancers;
@@ -51,7 +52,7 @@ impl Figures {
             for _ in 0..REFRESHES_PER_REMOVAL {
                 record(&self.cluster);
                 record_certificates(&self.catalog);
-                tokio::time::sleep(REFRESH).await;
+                next_turn(REFRESH).await;
             }
             self.remove_deleted();
         }

@@ -191,6 +191,7 @@ impl Node {
         let (clock, (recorder, ports, admin)) = (Clock::system(), claim(&config, &options)?);
         let setup = (&config, &options, geo_file::load(&options).map_err(Error::GeoDatabase)?);
         let (cluster, catalog, reporter, _reports) = join(&config, &options).await?;
+        tasks::align_turns(cluster.started());
         let (encryption, root, iam) = secrets(&config, &cluster, &catalog, &clock).await?;
         let settings = settings(&config, &options, &root, &ports)?;
         let plane = DataPlane::start(setup, &ports, &catalog, &clock, &iam, &recorder).await?;

@@ -11,7 +11,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, timeout};
 use turnpike_cluster::{Cluster, Message, NodeId};
 
 use turnpike_http::client::{Destinations, configured_proxy, is_local};
@@ -95,7 +95,7 @@ pub(super) fn start(cluster: &Cluster, destinations: &Destinations, bound: Vec<S
             let (members, due) = (cluster.member_ids(), Instant::now() + REFRESH);
             listeners.refresh(&cluster, &members, &bound).await;
             while Instant::now() < due && cluster.member_ids() == members {
-                sleep(POLL).await;
+                tasks::next_turn(POLL).await;
             }
         }
     });

@@ -19,6 +19,7 @@ use tokio::time::Instant;
 use crate::blob_store::{BlobError, BlobId};
 use crate::cluster::Cluster;
 use crate::node::Inner;
+use crate::pace;
 use crate::read;
 use crate::transaction::Transaction;
 use crate::view::View;
@@ -128,12 +129,7 @@ pub(crate) fn registration(key: &str) -> Option<BlobId> {
 
 /// Regularly fetches blobs that this node lacks and deletes those that are no longer registered.
 pub(crate) async fn tidy(inner: Weak<Inner>) {
-    loop {
-        tokio::time::sleep(TIDY_INTERVAL).await;
-        let Some(inner) = inner.upgrade() else { return };
-        if inner.is_stopped() {
-            return;
-        }
+    while let Some(inner) = pace::turn(&inner, TIDY_INTERVAL).await {
         let kept = all(&inner);
         match inner.blobs.tidy(&kept, Instant::now()) {
             Ok(missing) => {

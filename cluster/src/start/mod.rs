@@ -253,6 +253,7 @@ fn assemble(
         secrets: Secrets::new(platform.secret.clone(), platform.tuning.next_secret.clone()),
         ephemeral: platform.tuning.ephemeral,
         timing: config.timing.clone(),
+        started: Instant::now(),
         data: config.data.clone(),
         reserve: config.reserve,
         exempt: OnceLock::new(),

@@ -25,6 +25,19 @@ impl Conductor {
         Self { rollouts, at_work: HashSet::new() }
     }
 
+    /// Ticks while there are rollouts. A node without any is not woken.
+    fn keep_ticking(&mut self, context: &mut Context<Self>) {
+        let rollouts = self.rollouts.clone();
+        let turn = async move {
+            rollouts.has_schedule().await;
+            turnpike_observe::tasks::next_turn(TICK).await;
+        };
+        context.spawn(turn.into_actor(self).map(|(), conductor, context| {
+            conductor.tick(context);
+            conductor.keep_ticking(context);
+        }));
+    }
+
     fn tick(&mut self, context: &mut Context<Self>) {
         if !self.rollouts.is_due() || !self.rollouts.leads() {
             return;
@@ -51,6 +64,6 @@ impl Actor for Conductor {
     type Context = Context<Self>;
 
     fn started(&mut self, context: &mut Self::Context) {
-        context.run_interval(TICK, Self::tick);
+        self.keep_ticking(context);
     }
 }

@@ -51,6 +51,8 @@ struct Inner {
     destinations: Destinations,
     /// When the leader is to look at a stage next. All nodes keep this, as each may come to lead.
     due: Mutex<HashMap<Place, Instant>>,
+    /// Notified when `due` gets an entry.
+    scheduled: tokio::sync::Notify,
 }
 
 /// What begins a rollout.
@@ -99,6 +101,7 @@ impl Rollouts {
                 exchange,
                 destinations,
                 due: Mutex::default(),
+                scheduled: tokio::sync::Notify::new(),
             }),
         }
     }
@@ -395,6 +398,14 @@ impl Rollouts {
         let at = Instant::now() + after;
         let mut due = self.inner.due.lock();
         due.entry(place).and_modify(|sooner| *sooner = at.min(*sooner)).or_insert(at);
+        self.inner.scheduled.notify_one();
+    }
+
+    /// Waits until some stage is to be looked at, now or later.
+    pub(crate) async fn has_schedule(&self) {
+        while self.inner.due.lock().is_empty() {
+            self.inner.scheduled.notified().await;
+        }
     }
 }
 

@@ -14,6 +14,7 @@ use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 
 use super::certificates::{Certificate, Deadlines, Directory, Error, is_default};
+use turnpike_observe::tasks::next_turn;
 
 /// Interval between looks at the files.
 const INTERVAL: Duration = Duration::from_secs(5);
@@ -80,7 +81,7 @@ impl Chosen {
     /// Uses what changes in the directory, without an end.
     pub(super) async fn follow(self: Arc<Self>) {
         loop {
-            tokio::time::sleep(INTERVAL).await;
+            next_turn(INTERVAL).await;
             let chosen = Arc::clone(&self);
             if let Err(error) = tokio::task::spawn_blocking(move || chosen.refresh(now())).await {
                 tracing::error!(%error, "failed to check the certificate files for changes");

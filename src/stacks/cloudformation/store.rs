@@ -17,6 +17,7 @@ use turnpike_catalog::{Catalog, Document, Edit, Key, Prefix, Sealed, Stored, key
 use turnpike_control::wire::Error;
 use turnpike_model::arn;
 use turnpike_observe::clock::{Clock, rfc3339_millis};
+use turnpike_observe::tasks::next_turn;
 
 /// A wait looks again after this time even if nothing has changed: deadlines pass, leaders change.
 const TICK: Duration = Duration::from_secs(1);
@@ -200,8 +201,9 @@ impl Store {
             if let Some(found) = look()? {
                 return Ok(found);
             }
-            let _ = tokio::time::timeout(TICK, changes.next()).await;
-            tokio::time::sleep(REST).await;
+            if tokio::time::timeout_at(next_turn(TICK).deadline(), changes.next()).await.is_ok() {
+                tokio::time::sleep(REST).await;
+            }
         }
     }
 }

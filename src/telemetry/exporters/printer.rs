@@ -49,13 +49,18 @@ impl Printer {
 
     fn run(&self, runtime: &tokio::runtime::Handle) {
         let is_terminal = io::stderr().is_terminal();
+        let mut is_busy = false;
         loop {
-            runtime.block_on(self.queue.filled());
+            // While lines keep arriving, being woken by the first one would double the wake-ups.
+            if !is_busy {
+                runtime.block_on(self.queue.filled());
+            }
             if self.queue.size() < BATCH {
                 std::thread::sleep(GATHER);
             }
             let _writing = self.writing.blocking_lock();
             let lines = self.queue.take(BATCH);
+            is_busy = !lines.is_empty();
             for LogEvent { destination, message, .. } in lines.iter().filter(|_| is_terminal) {
                 tracing::info!(target: TARGET, destination = destination.group, "{message}");
             }

@@ -9,7 +9,7 @@ use actix::{Actor, Addr, Arbiter, ArbiterHandle};
 use actix_web::rt::spawn;
 use foldhash::HashMap;
 use parking_lot::Mutex;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, timeout};
 use turnpike_cluster::NodeId;
 
 use super::actor::{Observe, Observed, PlanActor};
@@ -30,6 +30,7 @@ use turnpike_model::rest::{HolderValue, UsagePlan};
 use turnpike_observe::clock::Clock;
 use turnpike_observe::job_failed;
 use turnpike_observe::metrics;
+use turnpike_observe::tasks::next_turn;
 
 /// Interval between looks at which members are live.
 const REFRESH_INTERVAL: Duration = Duration::from_millis(250);
@@ -311,7 +312,7 @@ async fn refresh(shared: Weak<Shared>) {
             }
         }
         drop(shared);
-        sleep(REFRESH_INTERVAL).await;
+        next_turn(REFRESH_INTERVAL).await;
     }
 }
 
@@ -339,6 +340,6 @@ async fn compare_clocks(ledger: Weak<ClusterLedger>) {
             }
         }
         drop(ledger);
-        sleep(REFRESH_INTERVAL).await;
+        next_turn(REFRESH_INTERVAL).await;
     }
 }

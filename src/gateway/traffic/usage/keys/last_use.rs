@@ -12,6 +12,7 @@ use turnpike_catalog::{Catalog, Documents, Edit, keys};
 use turnpike_model::id::ApiKeyId;
 use turnpike_model::rest::KeyUse;
 use turnpike_observe::job_failed;
+use turnpike_observe::tasks::next_turn;
 
 /// Minimum time between two notes, and between two writes, for one key, in seconds.
 const RESOLUTION: i64 = 300;
@@ -59,7 +60,7 @@ impl KeyUses {
 /// Commits the notes for as long as `uses` exists.
 pub(crate) async fn record(uses: Weak<KeyUses>, catalog: Catalog) {
     loop {
-        tokio::time::sleep(INTERVAL).await;
+        next_turn(INTERVAL).await;
         let Some(uses) = uses.upgrade() else { return };
         let batch: Vec<_> = uses.0.lock().extract_if(|_, _| true).take(BATCH).collect();
         let edit = catalog.read(|documents| changes(documents, &batch));

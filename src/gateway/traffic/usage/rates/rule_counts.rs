@@ -16,6 +16,7 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, sleep_until};
 use turnpike_cluster::{Cluster, Message, SendError};
 use turnpike_observe::clock::Clock;
+use turnpike_observe::tasks::next_turn;
 use turnpike_waf::{RateReport, Rates};
 
 /// Minimum pause between a node's messages to another node.
@@ -104,7 +105,7 @@ impl Exchange {
         loop {
             let view = self.observe(&network);
             self.rates.release_expired(self.clock.since_epoch());
-            let upkeep = Instant::now() + UPKEEP_INTERVAL;
+            let upkeep = next_turn(UPKEEP_INTERVAL).deadline();
             while Instant::now() < upkeep {
                 tokio::select! {
                     () = poll_fn(|context| self.rates.poll_due(context)) => {}

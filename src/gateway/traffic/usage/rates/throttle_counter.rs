@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use turnpike_cluster::Cluster;
+use turnpike_observe::tasks::next_turn;
 
 use super::local_tokens::Shortage;
 use super::rate_limiter::RateLimiter;
@@ -31,7 +32,7 @@ impl ThrottleCounter {
         let weak = Arc::downgrade(&counter);
         actix_web::rt::spawn(async move {
             while weak.upgrade().inspect(|counter| counter.limiter.refresh()).is_some() {
-                tokio::time::sleep(REFRESH_INTERVAL).await;
+                next_turn(REFRESH_INTERVAL).await;
             }
         });
         counter

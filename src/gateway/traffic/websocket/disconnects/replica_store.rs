@@ -23,6 +23,7 @@ use crate::execute::ConnectionRecord;
 use turnpike_catalog::Catalog;
 use turnpike_model::connection::ConnectionId;
 use turnpike_observe::job_failed;
+use turnpike_observe::tasks::next_turn;
 
 /// Interval between checks for dead nodes.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -107,7 +108,7 @@ impl ReplicaStore {
 
     async fn check_nodes(self: Arc<Self>) {
         loop {
-            sleep(CHECK_INTERVAL).await;
+            next_turn(CHECK_INTERVAL).await;
             let ended = self.replicas.lock().take_ended();
             for (node, records) in ended {
                 if let Err(records) = self.take_over(node, records).await {

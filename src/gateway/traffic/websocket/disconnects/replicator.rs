@@ -12,7 +12,7 @@ use std::time::Duration;
 use bincode::Options;
 use futures_util::future::join_all;
 use serde_bytes::ByteBuf;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep, timeout_at};
 use turnpike_cluster::NodeId;
 
 use super::super::failure_detector::SILENT_AFTER;
@@ -22,6 +22,7 @@ use super::{Inner, Replicate, replica_node};
 use crate::websocket::replication_log::Changes;
 use turnpike_model::connection::ConnectionId;
 use turnpike_observe::job_failed;
+use turnpike_observe::tasks::next_turn;
 
 /// Time for which changes are collected before they are replicated.
 const BATCH_DELAY: Duration = Duration::from_millis(100);
@@ -45,7 +46,8 @@ pub(super) async fn run(node: Weak<Inner>) {
     loop {
         let Some(inner) = node.upgrade() else { return };
         let wait = if replicator.failing.is_some() { RETRY_INTERVAL } else { REFRESH_INTERVAL };
-        if timeout(wait, inner.registry.replication_log().changed()).await.is_ok() {
+        let until = next_turn(wait).deadline();
+        if timeout_at(until, inner.registry.replication_log().changed()).await.is_ok() {
             sleep(BATCH_DELAY).await;
         }
         replicator.replicate(&inner).await;
