@@ -11,7 +11,6 @@ mod identity;
 mod signature;
 mod trusted_issuers;
 mod user_pool;
-pub(crate) mod verified_tokens;
 
 pub use answer::{Malformed, Permission};
 pub use authorized::Authorized;

@@ -77,8 +77,6 @@ impl Clone for Weigh {
 pub struct CoalescingCache<V: Weighed> {
     /// Maximum size in bytes.
     pub(super) size: u64,
-    /// No other cache of this process has it.
-    number: u64,
     entries: Entries<Key, Arc<Entry<V>>, Weigh, RandomState>,
     /// Keys whose values are being computed. The receivers' channel closes when that has ended.
     computing: Mutex<HashMap<Key, watch::Receiver<()>>>,
@@ -105,14 +103,12 @@ pub struct Reservation<V: Weighed> {
 }
 
 impl<V: Weighed> CoalescingCache<V> {
-    pub(super) fn new(size: u64, flushes: u64) -> Self {
-        static CREATED: AtomicU64 = AtomicU64::new(0);
+    pub(crate) fn new(size: u64, flushes: u64) -> Self {
         let hashing = RandomState::new();
         let items = usize::try_from(size / TYPICAL_ENTRY).unwrap_or(usize::MAX);
         let items = items.min(MAX_INITIAL_CAPACITY);
         Self {
             size,
-            number: CREATED.fetch_add(1, Ordering::Relaxed),
             entries: Entries::with(items, size, Weigh, hashing, DefaultLifecycle::default()),
             computing: Mutex::default(),
             flushes: AtomicU64::new(flushes),
@@ -155,9 +151,9 @@ impl<V: Weighed> CoalescingCache<V> {
         }
     }
 
-    /// Identifies the cache until its next flush, for values that are kept elsewhere on its behalf.
-    pub(crate) fn generation(&self) -> [u64; 2] {
-        [self.number, self.flushes.load(Ordering::Acquire)]
+    /// The number of the latest flush, for values that are kept elsewhere on this cache's behalf.
+    pub(crate) fn flushes(&self) -> u64 {
+        self.flushes.load(Ordering::Acquire)
     }
 
     /// Removes one value.
@@ -249,17 +245,6 @@ mod tests {
 
     fn insert(cache: &Arc<Bytes>, key: &str, value: &[u8]) {
         cache.reserve(key.into()).insert(Arc::new(value.to_vec()), MINUTE);
-    }
-
-    #[tokio::test]
-    async fn each_cache_and_each_flush_has_its_own_generation() {
-        let (one, other) = (Bytes::new(1000, 0), Bytes::new(1000, 0));
-        let before = one.generation();
-        assert_ne!(before, other.generation());
-        one.flush(0);
-        assert_eq!(before, one.generation());
-        one.flush(1);
-        assert_ne!(before, one.generation());
     }
 
     #[tokio::test(start_paused = true)]

@@ -9,6 +9,7 @@ pub(super) mod signature;
 pub(super) mod throttle;
 mod token;
 pub(super) mod token_holder;
+mod verified_tokens;
 
 use std::borrow::Cow;
 use std::sync::Arc;

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::authorizer::verified_tokens::VERIFIED_TOKENS;
+use super::verified_tokens::VERIFIED_TOKENS;
 use crate::authorizer::{Authorized, Candidate, Denied, Identity, Permission};
 use crate::execute::Backends;
 use crate::execute::state::Outcome;
@@ -21,9 +21,9 @@ pub(super) async fn permit(
 ) -> Result<Authorized, Denied> {
     let token = identity.token();
     let token = without_scheme(token).trim();
-    let remembered = (authorizer.cache.as_ref())
-        .map(|(cache, longest)| (VERIFIED_TOKENS.fingerprint(cache.generation(), token), *longest));
-    let permission = match remembered.and_then(|(token, _)| VERIFIED_TOKENS.get(token)) {
+    let place =
+        authorizer.cache.as_ref().map(|(cache, ttl)| (VERIFIED_TOKENS.place(cache, token), *ttl));
+    let permission = match place.as_ref().and_then(|(place, _)| VERIFIED_TOKENS.get(place)) {
         Some(permission) => {
             outcome.decided("authorizer", |_| {
                 "cached result; the token was verified earlier".to_owned()
@@ -34,8 +34,9 @@ pub(super) async fn permit(
         }
         None => {
             let (permission, left) = Box::pin(verify(authorizer, scopes, token, backends)).await?;
-            if let Some((token, longest)) = remembered {
-                VERIFIED_TOKENS.insert(token, Arc::clone(&permission), left.min(longest));
+            if let Some((place, longest)) = place {
+                VERIFIED_TOKENS.insert(&place, Arc::clone(&permission), left.min(longest));
+                VERIFIED_TOKENS.keep_swept();
             }
             permission
         }

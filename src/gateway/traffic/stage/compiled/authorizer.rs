@@ -43,7 +43,7 @@ pub struct CompiledAuthorizer {
     /// By whose rights the function is invoked.
     pub rights: Rights,
     /// The cache for its answers, and how long they stay there. None if it is asked each time. Verified
-    /// tokens are kept in one cache for the whole node, under this one's generation.
+    /// tokens are kept in one cache for the whole node, on behalf of this one.
     pub cache: Option<(Arc<PermissionCache>, Duration)>,
     /// The format of its events, if it is an HTTP API's.
     pub payload: Option<Payload>,
