@@ -72,7 +72,7 @@ struct Arguments {
 enum Command {
     /// All jobs beside all peers, and growth: tables, JSON and charts. bench/run prepares it
     Suite(suite::Options),
-    /// The load from which bench/pgo takes its profile; it repeats none of the measured jobs
+    /// The load from which bench/pgo takes its profile; it differs from the measured jobs
     Train(training::Options),
     /// Instructions per request by part, counted by callgrind, beside the accepted counts
     Instructions(instructions::Options),

@@ -6,6 +6,8 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::Context as _;
+use nix::time::ClockId;
+use nix::unistd::Pid;
 
 /// The unit of CPU times in `/proc`: in user space Linux always uses hundredths of a second,
 /// whatever the kernel's own tick.
@@ -48,59 +50,57 @@ pub(crate) fn children(pid: u32) -> anyhow::Result<Vec<u32>> {
 }
 
 /// Measures the CPU time of some processes more finely than [`cpu_time`], for short runs. It misses
-/// their descendants, and threads that end meanwhile.
-pub(crate) struct Stopwatch(ByThread);
+/// their descendants.
+pub(crate) struct Stopwatch {
+    pids: Vec<u32>,
+    at_start: Duration,
+}
 
 impl Stopwatch {
     /// Begins to measure; fails if a process is gone.
     pub(crate) fn start(pids: &[u32]) -> anyhow::Result<Stopwatch> {
-        ByThread::start(pids, "schedstat", |line| line.split(' ').next()?.parse().ok()).map(Self)
+        let used = |pid: &u32| {
+            let clock = ClockId::pid_cpu_clock_id(Pid::from_raw(pid.cast_signed()));
+            let used = clock.and_then(ClockId::now).map(Duration::from);
+            used.with_context(|| format!("process {pid} is gone"))
+        };
+        let at_start = pids.iter().map(used).sum::<anyhow::Result<_>>()?;
+        Ok(Stopwatch { pids: pids.to_vec(), at_start })
     }
 
     /// CPU time since the start, user and system.
     pub(crate) fn used(&self) -> anyhow::Result<Duration> {
-        self.0.increase().map(Duration::from_nanos)
+        Ok(Stopwatch::start(&self.pids)?.at_start.saturating_sub(self.at_start))
     }
 }
 
-/// A counter that Linux has for each thread of some processes.
-pub(crate) struct ByThread {
+/// Counts how often the threads of some processes have slept, and so had to be woken. It misses
+/// threads that end meanwhile.
+pub(crate) struct WakeUps {
     pids: Vec<u32>,
-    file: &'static str,
-    parse: fn(&str) -> Option<u64>,
     at_start: BTreeMap<PathBuf, u64>,
 }
 
-impl ByThread {
-    /// Begins to count how often a thread has slept, and so had to be woken.
-    pub(crate) fn wake_ups(pids: &[u32]) -> anyhow::Result<ByThread> {
-        ByThread::start(pids, "status", |status| {
-            let mut lines = status.lines();
-            lines.find_map(|it| it.strip_prefix("voluntary_ctxt_switches:"))?.trim().parse().ok()
-        })
-    }
-
-    fn start(
-        pids: &[u32],
-        file: &'static str,
-        parse: fn(&str) -> Option<u64>,
-    ) -> anyhow::Result<ByThread> {
+impl WakeUps {
+    /// Begins to count; fails if a process is gone.
+    pub(crate) fn start(pids: &[u32]) -> anyhow::Result<WakeUps> {
         let mut at_start = BTreeMap::new();
         for pid in pids {
             let listed = std::fs::read_dir(format!("/proc/{pid}/task"));
             for thread in listed.with_context(|| format!("process {pid} is gone"))? {
-                let path = thread?.path().join(file);
-                let count = parse(&std::fs::read_to_string(&path).unwrap_or_default());
-                at_start.extend(count.map(|count| (path, count)));
+                let path = thread?.path().join("status");
+                let status = std::fs::read_to_string(&path).unwrap_or_default();
+                let count =
+                    status.lines().find_map(|it| it.strip_prefix("voluntary_ctxt_switches:"));
+                at_start.extend(count.and_then(|count| Some((path, count.trim().parse().ok()?))));
             }
-            anyhow::ensure!(!at_start.is_empty(), "this kernel has no /proc/{pid}/{file}");
         }
-        Ok(ByThread { pids: pids.to_vec(), file, parse, at_start })
+        Ok(WakeUps { pids: pids.to_vec(), at_start })
     }
 
     /// The sum over all threads since the start.
-    pub(crate) fn increase(&self) -> anyhow::Result<u64> {
-        let now = ByThread::start(&self.pids, self.file, self.parse)?.at_start;
+    pub(crate) fn counted(&self) -> anyhow::Result<u64> {
+        let now = WakeUps::start(&self.pids)?.at_start;
         let before = |thread| self.at_start.get(thread).copied().unwrap_or_default();
         Ok(now.iter().map(|(thread, count)| count.saturating_sub(before(thread))).sum())
     }

@@ -1,8 +1,8 @@
 //! `train`: the load from which `bench/pgo` takes its profile.
 //!
-//! It repeats none of the measured jobs. All its kinds of requests reach one cluster at the same
-//! time, at random times, with a browser's header fields, and with many paths and sizes. Some fail.
-//! Code that it never runs is compiled for size, so it is broad.
+//! It differs from the measured jobs. Most requests go to APIs of its own. All reach one cluster
+//! together, at random times, with a browser's header fields, and with many paths and sizes. Some
+//! fail. Code that it never runs is compiled for size, so it is broad.
 
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};

@@ -13,7 +13,7 @@ use super::results::{Idle, Light, OURS, Results};
 use super::workload::{REPORT_SECONDS, Workload};
 use crate::jobs::Kind;
 use crate::load::{Call, Load, Measured};
-use crate::system::{ByThread, Stopwatch};
+use crate::system::{Stopwatch, WakeUps};
 use crate::system_calls::SystemCalls;
 use crate::values::{Spread, round};
 
@@ -93,12 +93,12 @@ impl Bench<'_> {
         // The work that follows the setup ends meanwhile.
         tokio::time::sleep(time).await;
         let idle = async |(gateway, Side { pids, .. }): &Named| {
-            let (cpu, wake_ups) = (Stopwatch::start(pids)?, ByThread::wake_ups(pids)?);
+            let (cpu, wake_ups) = (Stopwatch::start(pids)?, WakeUps::start(pids)?);
             let begin = Instant::now();
             tokio::time::sleep(time).await;
             let per_second = |count: f64| round(count / begin.elapsed().as_secs_f64());
             let cpu_ms = per_second(cpu.used()?.as_secs_f64() * 1e3);
-            let wake_ups = per_second(wake_ups.increase()? as f64);
+            let wake_ups = per_second(wake_ups.counted()? as f64);
             let ((), calls) = counted(pids, self.counts_calls, tokio::time::sleep(time)).await?;
             let system_calls = calls.map(|calls| round(calls as f64 / time.as_secs_f64()));
             anyhow::Ok(Idle { title: self.load.title(), gateway, cpu_ms, wake_ups, system_calls })
@@ -150,9 +150,9 @@ impl Bench<'_> {
             anyhow::Ok((load.prepare(&side.call, &side.pids, cores).await?, &side.pids))
         }));
         try_join_all(ready.await?.into_iter().map(async |(ready, pids)| {
-            let wake_ups = ByThread::wake_ups(pids)?;
+            let wake_ups = WakeUps::start(pids)?;
             let (measured, system_calls) = counted(pids, counts, ready.measure()).await?;
-            Ok(Round { measured: measured?, wake_ups: wake_ups.increase()?, system_calls })
+            Ok(Round { measured: measured?, wake_ups: wake_ups.counted()?, system_calls })
         }))
         .await
     }
