@@ -32,7 +32,7 @@ TOLERANCES = {
 }
 
 #: The tolerance for memory that has leveled off.
-LEVEL = {"RssAnon MiB": Tolerance(0.02, 2)}
+LEVEL = {"RssAnon MiB": Tolerance(0.01, 1)}
 
 Sample = dict[str, float]
 #: The samples of each node by process ID, oldest process first. A workload has one series.

@@ -18,7 +18,9 @@ from rig import Rig
 from signatures import signed
 from user_pools import Issuer
 
-USERS = 2000
+USERS = 100
+#: A token with this many scopes takes over 100 KB in a node's cache.
+SCOPES = " ".join("s" * 2500)
 MANAGED_GROUPS = ("Common", "KnownBadInputs", "SQLi", "AdminProtection")
 
 
@@ -28,7 +30,7 @@ def direct(rig: Rig) -> Step:
 
 
 def jwt(rig: Rig) -> Step:
-    """Each user gets a new token every minute. They are long, so that they overflow the cache."""
+    """Regular users get a new token every minute. Visitors fill the cache during the warm-up."""
     issuer, api = Issuer(), HttpApi(rig.nodes)
     authorizer = api.call(
         "create_authorizer",
@@ -40,12 +42,19 @@ def jwt(rig: Rig) -> Step:
     api.route("$default", url(rig.origin), AuthorizationType="JWT", AuthorizerId=authorizer)
     client = Http(rig, api.host)
 
-    @functools.lru_cache(USERS)
-    def headers(user: int, minute: int) -> dict[str, str]:
-        claims = {"sub": str(user), "exp": (minute + 60) * 60, "groups": "g" * 6000}
+    def token(user: int, minute: int, scope: str) -> dict[str, str]:
+        claims = {"sub": str(user), "exp": (minute + 5) * 60, "scope": scope}
         return {"Authorization": issuer.token("own", None, **claims)}
 
-    return lambda number: client.get("/", headers(number % USERS, int(time.time() / 60)))
+    regular = functools.lru_cache(USERS)(token)
+
+    def step(number: int) -> None:
+        minute = int(time.time() / 60)
+        is_regular = number % 3 == 0
+        sent = regular(number % USERS, minute, "s") if is_regular else token(number, minute, SCOPES)
+        client.get("/", sent)
+
+    return step
 
 
 def web_acl(rig: Rig) -> Step:
