@@ -2,9 +2,11 @@
 //! has a cache of its own, so nothing is locked.
 
 use std::cell::{OnceCell, RefCell};
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 use std::ops::Deref;
 use std::rc::Rc;
+
+use quick_cache::unsync::Cache;
 
 use super::caller::is_over;
 use super::{Caller, Iam};
@@ -22,7 +24,7 @@ const MAX_SIGNING_KEYS: usize = 3;
 /// One worker's cache of callers, by their access keys.
 pub struct CallerCache {
     iam: Iam,
-    known: RefCell<HashMap<Box<str>, Rc<KnownCaller>>>,
+    known: RefCell<Cache<Box<str>, Rc<KnownCaller>>>,
     unknown: RefCell<UnknownKeys>,
 }
 
@@ -56,7 +58,7 @@ impl Deref for KnownCaller {
 impl CallerCache {
     /// An empty cache.
     pub fn new(iam: Iam) -> Self {
-        Self { iam, known: RefCell::default(), unknown: RefCell::default() }
+        Self { iam, known: RefCell::new(Cache::new(MAX_CALLERS)), unknown: RefCell::default() }
     }
 
     /// The account's root user, without a signature.
@@ -113,21 +115,8 @@ impl CallerCache {
         let (token, keys) = (token.map(Box::from), RefCell::default());
         let found =
             Rc::new(KnownCaller { caller, token, revision, keys, public_key: OnceCell::new() });
-        let mut known = self.known.borrow_mut();
-        if known.len() >= MAX_CALLERS {
-            self.make_room(&mut known, revision);
-        }
-        known.insert(Box::from(access_key_id), Rc::clone(&found));
+        self.known.borrow_mut().insert(Box::from(access_key_id), Rc::clone(&found));
         Ok(found)
-    }
-
-    /// Removes the callers that may have changed, and all of them if that is not enough.
-    fn make_room(&self, known: &mut HashMap<Box<str>, Rc<KnownCaller>>, revision: u64) {
-        let now = Some(self.iam.now());
-        known.retain(|_, caller| caller.is_current(revision, now));
-        if known.len() > MAX_CALLERS / 2 {
-            known.clear();
-        }
     }
 
     /// Whether nobody has a long-term access key. Who makes keys up takes the catalog's lock only

@@ -382,3 +382,19 @@ async fn changes_of_a_caller_count_at_once() {
     assert_eq!(decision(&outlived), Decision::Allowed, "with the permissions of today");
     account.cluster.stop().await;
 }
+
+#[tokio::test]
+async fn a_regular_caller_stays_cached_while_many_guests_come_and_go() {
+    let account = Account::new().await;
+    let callers = CallerCache::new(account.iam.clone());
+    let regular = || callers.find("AKIAANN", None).expect("Ann has a key");
+    let (first, mut guests) = (regular(), Vec::new());
+    for _ in 0..5000 {
+        let (guest, token) = account.session();
+        let found = callers.find(&guest.access_key_id, Some(&token)).expect("a valid session");
+        guests.push(Rc::downgrade(&found));
+        assert!(Rc::ptr_eq(&first, &regular()));
+    }
+    let kept = guests.iter().filter(|guest| guest.strong_count() > 0).count();
+    assert!((4000..4096).contains(&kept), "{kept}");
+}
