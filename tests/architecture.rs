@@ -90,7 +90,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "proposal",
             "probes removal_check space whereabouts",
             "compaction election groups health leadership metrics older_copy read replacement settled",
-            "roster",
+            "pace roster",
             // The state that they share.
             "node",
             // Its parts.

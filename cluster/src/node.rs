@@ -45,7 +45,7 @@ pub(crate) struct Inner {
     /// The timeout of this node, if it is an ephemeral learner.
     pub(crate) ephemeral: Option<Duration>,
     pub(crate) timing: Timing,
-    /// The time from which periodic work is [paced](crate::pace).
+    /// The time from which periodic work is paced.
     pub(crate) started: Instant,
     pub(crate) data: PathBuf,
     /// Bytes that must stay free on the disk.
@@ -94,7 +94,7 @@ pub(crate) struct Inner {
     pub(crate) records: Records,
     /// This node's release level.
     pub(crate) level: Level,
-    /// The lowest release level among the members, as far as they have answered.
+    /// The lowest release level among the members, as far as they have answered. Until then, they may have any.
     pub(crate) lowest_level: AtomicU32,
     pub(crate) log: LogStore,
     /// Term and index of the last log entry, if this node was the leader when it stopped.

@@ -191,7 +191,6 @@ impl Node {
         let (clock, (recorder, ports, admin)) = (Clock::system(), claim(&config, &options)?);
         let setup = (&config, &options, geo_file::load(&options).map_err(Error::GeoDatabase)?);
         let (cluster, catalog, reporter, _reports) = join(&config, &options).await?;
-        tasks::align_turns(cluster.started());
         let (encryption, root, iam) = secrets(&config, &cluster, &catalog, &clock).await?;
         let settings = settings(&config, &options, &root, &ports)?;
         let plane = DataPlane::start(setup, &ports, &catalog, &clock, &iam, &recorder).await?;
@@ -347,6 +346,7 @@ async fn join(
         throttling::initialize(&catalog).await;
     }
     origins::start(&catalog).await;
+    tasks::align_turns(cluster.started());
     Ok((cluster, catalog, reporter, reports))
 }
 

@@ -167,16 +167,7 @@ fn find(source: Source, results: &Results) -> (String, Option<Spread>) {
             (format!("{}: CPU µs more than plain", job.title()), added)
         }
         P99(percent) => {
-            let p99 = |name| {
-                let mut all = results.latencies.iter();
-                let found = all.find(|one| (one.percent, one.gateway) == (percent, name))?;
-                // If nginx falls behind, its capacity has changed and the rate means nothing.
-                (found.keeps_up || name == OURS).then_some(found.p99_ms)
-            };
-            let ratio = p99(OURS).zip(p99(Peer::Nginx.name())).map(|(ours, nginx)| {
-                Spread::of([ours.min / nginx.max, ours.median / nginx.median, ours.max / nginx.min])
-            });
-            (format!("p99 / nginx's, at {percent} % of its capacity"), ratio)
+            (format!("p99 / nginx's, at {percent} % of its capacity"), p99_ratio(results, percent))
         }
         Successful => {
             let mut rows = results.overloads.iter();
@@ -199,6 +190,18 @@ fn find(source: Source, results: &Results) -> (String, Option<Spread>) {
         }
         Figure(name) => (name.to_owned(), figure(name)),
     }
+}
+
+fn p99_ratio(results: &Results, percent: u32) -> Option<Spread> {
+    let p99 = |name| {
+        let mut all = results.latencies.iter();
+        let found = all.find(|one| (one.percent, one.gateway) == (percent, name))?;
+        // If nginx falls behind, its capacity has changed and the rate means nothing.
+        (found.keeps_up || name == OURS).then_some(found.p99_ms)
+    };
+    p99(OURS).zip(p99(Peer::Nginx.name())).map(|(ours, nginx)| {
+        Spread::of([ours.min / nginx.max, ours.median / nginx.median, ours.max / nginx.min])
+    })
 }
 
 fn highest(all: impl IntoIterator<Item = Spread>) -> Option<Spread> {

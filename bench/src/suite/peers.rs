@@ -175,11 +175,8 @@ impl Peer {
             other => (other, KEYS),
         };
         let keys: Vec<_> = (0..count).map(keys::value).chain([site.key.value.clone()]).collect();
-        let upstream = if let Setup::Passthrough(port) = setup {
-            port
-        } else {
-            fixture.upstream.address.port()
-        };
+        let usual = fixture.upstream.address.port();
+        let upstream = if let Setup::Passthrough(port) = setup { port } else { usual };
         let is_mix = setup == Setup::For(Kind::Mix);
         // A line that starts with one of these placeholders is dropped unless its condition holds.
         let only_if = |condition| Vec::from_iter(bool::then(condition, String::new));

@@ -58,12 +58,8 @@ pub(super) fn page(results: &Results, goals: &[Goal]) -> String {
             page += &format!("\n## {title}\n\n{text}\n\nOn {}:\n\n{table}", results.label());
         }
     };
-    section(
-        "Goals",
-        VERDICTS,
-        &["goal", "measured", "target", "verdict"],
-        goals.iter().map(goal).collect(),
-    );
+    let goals = goals.iter().map(goal).collect();
+    section("Goals", VERDICTS, &["goal", "measured", "target", "verdict"], goals);
     section(
         "CPU time per request",
         DUELS,

@@ -286,7 +286,6 @@ fn assemble(
         location: Mutex::new(Location { run: rand::random(), addresses: Vec::new() }),
         records,
         level: platform.level,
-        // Until they have answered, members may have any level.
         lowest_level: AtomicU32::new(FIRST),
         log: stores.log.clone(),
         stopped: AtomicBool::new(false),
