@@ -94,7 +94,8 @@ pub(crate) struct Inner {
     pub(crate) records: Records,
     /// This node's release level.
     pub(crate) level: Level,
-    /// The lowest release level among the members, as far as they have answered. Until then, they may have any.
+    /// The lowest release level among the members. It starts at the first level, because a member that
+    /// has not answered may have any.
     pub(crate) lowest_level: AtomicU32,
     pub(crate) log: LogStore,
     /// Term and index of the last log entry, if this node was the leader when it stopped.

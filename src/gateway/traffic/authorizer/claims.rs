@@ -124,8 +124,8 @@ impl Claims {
     /// Approximate memory, in bytes.
     pub(super) fn size(&self) -> usize {
         let size = |names: &Vec<String>| {
-            let texts = names.iter().map(|name| name.capacity().next_multiple_of(16));
-            names.capacity() * size_of::<String>() + texts.sum::<usize>()
+            let allocated = names.iter().map(|name| name.capacity().next_multiple_of(16));
+            names.capacity() * size_of::<String>() + allocated.sum::<usize>()
         };
         let names = self.granted.as_ref().map_or(0, size) + size(&self.other_types);
         self.values.text.len() + size_of_val(&*self.values.ends) + names

@@ -21,13 +21,13 @@ use turnpike_observe::process;
 const SHARE_OF_MEMORY: u64 = 12;
 /// Minimum and maximum size of the cache, in bytes.
 const SIZES: (u64, u64) = (16 << 20, 256 << 20);
-/// Approximate memory of an entry besides its texts, in bytes.
+/// Approximate memory of an entry, excluding its strings, in bytes.
 const OVERHEAD: u64 = size_of::<Permission>() as u64 + 192;
 /// Typical size of an entry, in bytes.
 const TYPICAL_ENTRY: u64 = 1024;
 /// Number of parts with their own lock. A sweep keeps requests waiting for one part at a time.
 const SHARDS: usize = 32;
-/// Interval between searches for entries that are of no more use.
+/// Interval between sweeps for entries that have expired or lost their authorizer.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The node's cache.
