@@ -33,6 +33,12 @@ def test_two_clients_talk(url):
         assert ann.recv(timeout=60) == "alone"
 
 
+def test_the_stage_offers_resumable_connections(url):
+    protocol = "json.reliable.webpubsub.azure.v1"
+    with connect(url, subprotocols=[protocol], open_timeout=60) as client:
+        assert "reconnectionToken" in client.recv(timeout=60)
+
+
 @needs_clients
 def test_the_resumable_client_misses_nothing(url, tmp_path):
     (tmp_path / "chat.mjs").write_text(block("chat_client"))
