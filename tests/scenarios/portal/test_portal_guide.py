@@ -39,36 +39,38 @@ def api_url(directory: pathlib.Path, ports: dict, name: str) -> str:
     return f"http://127.0.0.1:{ports['4566']}/_aws/execute-api/{api['id']}/live"
 
 
-def test_an_api_is_sold_as_the_guide_shows(tmp_path: pathlib.Path) -> None:
-    ports = free_ports() | {"7003": free_port()}
-    script = block("seller_api") + block("seller_publish") + block("seller_plans")
-    script += block("seller_invite") + block("seller_webhook") + "echo $! > receiver.pid"
+def test_an_api_is_sold_as_the_guide_shows(tmp_path: pathlib.Path, backend: str) -> None:
+    ports = free_ports() | {"7003": free_port(), "8000": backend.split(":")[1]}
+    script = block("seller_api") + block("seller_invite") + block("seller_webhook")
+    script += "echo $! > receiver.pid"
     with quickstart(tmp_path, ports):
         printed = run(replaced(script, ports), tmp_path)
         try:
-            site = visitor(re.search(r"published: (\S+)", printed)[1])
+            site = visitor(re.search(r"^portal: +(\S+)", printed, re.M)[1])
             assert "Forecasts for your applications." in site.get().text
             customer = accept(printed.split()[-1])
-            offers, url = plans(tmp_path, "Acme"), api_url(tmp_path, ports, "Weather")
-            key = subscribe(customer, offers["Trial"]["planId"])
-            assert fetch(f"{url}/tomorrow", headers={"x-api-key": key}).json() == {"sky": "clear"}
-            subscribe(customer, offers["Business"]["planId"])
+            offers, url = plans(tmp_path, "Acme"), re.search(r"^by path: +(\S+)", printed, re.M)[1]
+            key = subscribe(customer, offers["weather-trial"]["planId"])
+            assert (
+                fetch(f"{url}/tomorrow", headers={"x-api-key": key}).json()["path"] == "/tomorrow"
+            )
+            subscribe(customer, offers["weather-business"]["planId"])
             printed = run(block("seller_approve") + block("seller_usage"), tmp_path)
-            assert re.search(r"Business +active", printed)
+            assert re.search(r"weather-business +active", printed)
             log = tmp_path / "events.log"
-            event = "subscription.activated ada@example.com Business"
+            event = "subscription.activated ada@example.com weather-business"
             eventually(lambda: event in log.read_text(), what="the event")
             unsigned = fetch(f"http://127.0.0.1:{ports['7003']}/events", "POST", body=b"{}")
             assert unsigned.status == 401
         finally:
             os.kill(int((tmp_path / "receiver.pid").read_text()), signal.SIGTERM)
         rows = csv.DictReader((tmp_path / "usage.csv").read_text().splitlines())
-        assert {row["plan_name"]: row["requests"] for row in rows}["Trial"] == "1"
+        assert {row["plan_name"]: row["requests"] for row in rows}["weather-trial"] == "1"
 
         name = "developers.example.com"
         self_signed(tmp_path / "developers.pem", tmp_path / "developers.key", name)
         (tmp_path / "secret.txt").write_text("the client's secret\n")
-        script = 'eval "$(turnpike env)"\n' + block("seller_domain") + block("seller_provider")
+        script = block("seller_domain") + block("seller_provider")
         # The guide's provider does not exist.
         issuer = f"http://127.0.0.1:{free_port()} --force"
         script = script.replace("https://login.example.com", issuer)

@@ -39,9 +39,9 @@ def test_the_quickstart_and_what_it_says_to_try(tmp_path, ports):
         one = run(curl + "/2", tmp_path)
         assert json.loads(one)["type"] == "cat"
         # The example of the import, in the same directory.
-        script = STOP_SERVICES + block("sample_service") + CALL_IT.format(block("openapi"))
+        script = STOP_SERVICES + block("start_service") + CALL_IT.format(block("openapi"))
         said = run(replaced(script, ports), tmp_path)
-        assert said.count('["Middlemarch"]') == 2 and "deployed to stage dev: https://" in said
+        assert said.count('["Middlemarch"]') == 1 and "deployed to stage dev: https://" in said
         # For other shells, and for Terraform.
         program = pathlib.Path(BINARY).resolve()
         assert "set -gx AWS_ACCESS_KEY_ID" in run(f"{program} env --shell fish", tmp_path)

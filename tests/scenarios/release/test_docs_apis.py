@@ -9,6 +9,17 @@ from conftest import KEY, SECRET, Node, build, fetch, free_port
 from manual import block, free_ports, quickstart, replaced, run
 from user_pools import Issuer
 
+# Lists the requests that the limit per address of the API file has matched.
+SAMPLES = """
+read -r acl id < <(aws wafv2 list-web-acls --scope REGIONAL --query 'WebACLs[0].[ARN,Id]' --output text)
+rule=$(aws wafv2 get-web-acl --scope REGIONAL --name shop --id $id --output text \\
+    --query 'WebACL.Rules[?Statement.RateBasedStatement].VisibilityConfig.MetricName')
+now=$(date +%s)
+aws wafv2 get-sampled-requests --web-acl-arn $acl --scope REGIONAL --rule-metric-name $rule \\
+    --time-window StartTime=$((now - 600)),EndTime=$((now + 60)) --max-items 10 \\
+    --query 'SampledRequests[].[Action, Request.ClientIP, Request.URI]' --output text
+"""
+
 
 @pytest.fixture
 def ports():
@@ -47,9 +58,7 @@ def test_authorizers_admit_only_callers_with_credentials(tmp_path, configured, i
     script += block("cognito_authorizer") + block("token_holders") + block("iam_authorization")
     ports = {"4566": configured.ports["gateway"], "7002": backend.split(":")[1]}
     output = run(variables + replaced(script, ports), tmp_path, timeout=300)
-    # Each call has its status in a comment.
-    promised = re.findall(r"# (\d{3})$", script, re.M)
-    assert promised and re.findall(r"HTTP/1.1 (\d{3})", output) == promised, output
+    assert_promised_statuses(script, output)
 
 
 def test_the_policy_of_a_private_api_admits_its_network(configured, backend):
@@ -65,23 +74,46 @@ def test_the_policy_of_a_private_api_admits_its_network(configured, backend):
     assert fetch(configured.url(api, "live", "/pets")).status == 200
 
 
+def assert_promised_statuses(script, output):
+    """Each call of an example has its status in a comment."""
+    promised = re.findall(r"# (\d{3})$", script, re.M)
+    assert promised and re.findall(r"HTTP/1.1 (\d{3})", output) == promised, output
+
+
 def test_an_api_is_protected_as_the_guide_shows(tmp_path, ports, backend):
-    script = block("protect_api") + block("protect_throttle") + block("protect_count")
-    script += block("protect_samples") + block("protect_block")
+    port = backend.split(":")[1]
+    script = block("protect_file") + block("protect_api") + block("protect_throttle") + SAMPLES
     with quickstart(tmp_path, ports):
-        output = run(replaced(script, ports | {"7002": backend.split(":")[1]}), tmp_path)
-    assert re.search(r"COUNT\s+127.0.0.1\s+/", output), output
-    assert re.findall(r"HTTP/1.1 (\d{3})", output) == re.findall(r"# (\d{3})$", script, re.M)
+        output = run(replaced(script, ports | {"7002": port, "8000": port}), tmp_path)
+    assert_promised_statuses(script, output)
+    assert '"ThrottlingBurstLimit": 200' in output
+    assert re.search(r"BLOCK\s+127.0.0.1\s+/", output), output
 
 
 def test_managed_rules_count_before_they_block_as_the_guide_shows(tmp_path, ports, backend):
-    script = block("protect_api") + block("attacks_count") + block("attacks_review")
-    script += block("attacks_block")
+    script = block("attacks_count") + block("attacks_block")
     with quickstart(tmp_path, ports):
-        output = run(replaced(script, ports | {"7002": backend.split(":")[1]}), tmp_path)
-    for rule in "sql/SQLi_QUERYARGUMENTS", "core/SizeRestrictions_BODY":
-        assert re.search(rf"{rule}\s+would block\s+\$default\s+1 ", output), output
-    assert re.findall(r"HTTP/1.1 (\d{3})", output) == re.findall(r"# (\d{3})$", script, re.M)
+        output = run(replaced(script, ports | {"8000": backend.split(":")[1]}), tmp_path)
+    for rule in "SQLi_QUERYARGUMENTS", "RestrictedExtensions_URIPATH":
+        assert re.search(rf"/{rule}\s+would block\s+ANY \S+\s+1 ", output), output
+    assert_promised_statuses(script, output)
+
+
+def test_a_change_of_a_file_is_rolled_out_as_the_guide_shows(tmp_path, ports, backend):
+    with quickstart(tmp_path, ports):
+        said = run(
+            replaced(block("canary_file"), ports | {"8000": backend.split(":")[1]}), tmp_path
+        )
+    base = re.search(r"gets 10.0 % of the requests, deployment (\w+) gets the rest", said)[1]
+    assert "rollout.sticky: header:X-User" in said and "rollout 1: promoted" in said
+    assert said.endswith(f"live serves deployment {base}\n"), said
+
+
+def test_a_plan_counts_and_reports_its_limits_as_the_guide_shows(tmp_path, ports, backend):
+    with quickstart(tmp_path, ports):
+        said = run(replaced(block("sell"), ports | {"8000": backend.split(":")[1]}), tmp_path)
+    assert 'RateLimit: "quota";r=9999;t=' in said and '"path": "/tomorrow"' in said, said
+    assert re.search(r"forecast-gold +\S+ +ann +\S+ +1 +9999", said), said
 
 
 def test_an_http_api_as_the_docs_make_it(tmp_path, ports, backend):
@@ -98,8 +130,12 @@ def test_an_http_api_as_the_docs_make_it(tmp_path, ports, backend):
 def test_a_pool_as_the_docs_declare_it(tmp_path, ports, backend):
     targets = {"7001": free_port(), "7002": backend.split(":")[1]}
     with quickstart(tmp_path, ports):
-        said = run(replaced(block("backends"), ports | targets), tmp_path)
-        assert '"path": "/items"' in said and "draining" in said
+        said = run(replaced(block("backends_file"), ports | targets), tmp_path)
+        assert re.search(rf"orders-\w+ +127.0.0.1:{targets['7002']} ", said), said
+        for printed in said, run(replaced(block("backends"), ports | targets), tmp_path):
+            url = re.search(r"^URL: +(\S+)", printed, re.M)[1]
+            assert '"path": "/items"' in run(f"curl -s {url}/items", tmp_path)
+        assert "draining" in run("turnpike backends list", tmp_path)
 
 
 def test_rooms_of_a_websocket_api_as_the_docs_make_them(tmp_path, ports):
@@ -118,7 +154,6 @@ def test_rest_api_guides(tmp_path, ports, backend):
             block("weather_api"),
             block("routing_rules"),
             block("export_stage"),
-            block("sticky"),
             block("clients"),
             block("explain"),
             block("canary"),
@@ -135,11 +170,6 @@ def test_rest_api_guides(tmp_path, ports, backend):
         )
         assert zipfile.is_zipfile(tmp_path / "weather.zip")
         assert said.endswith('{"place": "Oslo", "from": "192.0.2.1"}\n')
-        said = run(replaced(block("sell") + block("limit_headers"), ports), tmp_path)
-        assert 'RateLimit: "quota";r=9998;t=' in said, said
-        assert '{"sky": "grey"}' in said and re.search(r"gold +\S+ +ann +7 +\S+ +1 +9999", said), (
-            said
-        )
         with_backend = ports | {"7002": backend.split(":")[1]}
         said = run(replaced(block("moving") + block("convert"), with_backend), tmp_path)
         assert '"path": "/"' in said and "the CORS configuration" in said
