@@ -217,6 +217,19 @@ fn independent_crates_do_not_depend_on_each_other() {
 }
 
 #[test]
+fn base_depends_on_nothing_above_it() {
+    let manifests = workspace::manifests();
+    let is_low = |folder: &Path| folder.starts_with("src/base") || folder == Path::new("cluster");
+    let low = manifests.iter().filter(|(folder, _)| is_low(folder)).map(|(_, manifest)| manifest);
+    let names: BTreeSet<&str> = low.clone().map(|it| workspace::package_name(it)).collect();
+    let dependencies = dependencies(low);
+    assert!(!dependencies.is_empty(), "found no dependencies of src/base");
+    for (package, dependency) in dependencies {
+        assert!(names.contains(dependency.as_str()), "{package} depends on {dependency}");
+    }
+}
+
+#[test]
 fn general_crates_use_nothing_that_knows_apis() {
     let dependencies = dependencies(workspace::manifests().values());
     for (package, allowed) in GENERAL {
@@ -423,11 +436,8 @@ fn the_root_holds_what_a_visitor_expects() {
 
 #[test]
 fn plain_cargo_commands_cover_all_members() {
-    let manifest = fs::read_to_string("Cargo.toml").expect("the manifest");
-    let list = manifest.split_once("default-members = [").and_then(|(_, it)| it.split_once(']'));
-    let listed = list.expect("the default members").0.split('"').skip(1).step_by(2);
     let members: BTreeSet<_> = workspace::manifests().into_keys().collect();
-    assert_eq!(listed.map(PathBuf::from).collect::<BTreeSet<_>>(), members);
+    assert_eq!(workspace::listed_folders("default-members"), members);
 }
 
 #[test]
@@ -492,7 +502,8 @@ fn citations_by_number_are_found() {
 #[test]
 fn links_between_pages_lead_somewhere() {
     let own = ["README.md", "src/README.md", "cluster/README.md", "bench/README.md"];
-    let pages = own.into_iter().map(PathBuf::from).chain(files_below("docs", &["md"]));
+    let others = ["docs", ".github"].into_iter().flat_map(|folder| files_below(folder, &["md"]));
+    let pages = own.into_iter().map(PathBuf::from).chain(others);
     let mut wrong = Vec::new();
     for page in pages {
         let text = fs::read_to_string(&page).expect("a page");

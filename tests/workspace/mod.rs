@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 /// Maximum number of `use` declarations through which a name is followed.
 const MAX_RE_EXPORTS: usize = 12;
@@ -15,13 +15,29 @@ pub(crate) type Import = (String, String);
 
 /// The manifest of each package of the workspace, by the package's folder.
 pub(crate) fn manifests() -> BTreeMap<PathBuf, String> {
-    let read = |folder: &str| {
-        let manifest = fs::read_to_string(Path::new(folder).join("Cargo.toml"));
-        (PathBuf::from(folder), manifest.expect("a manifest"))
+    let read = |folder: PathBuf| {
+        let manifest = fs::read_to_string(folder.join("Cargo.toml"));
+        (folder, manifest.expect("a manifest"))
     };
-    let (_, root) = read(".");
-    let members = root.split_once("members = [").and_then(|(_, rest)| rest.split_once(']'));
-    members.expect("the members").0.split('"').skip(1).step_by(2).chain(["."]).map(read).collect()
+    listed_folders("members").into_iter().chain([PathBuf::from(".")]).map(read).collect()
+}
+
+/// The folders that a list in the workspace's manifest names, such as `members`.
+pub(crate) fn listed_folders(key: &str) -> BTreeSet<PathBuf> {
+    let root = fs::read_to_string("Cargo.toml").expect("the workspace's manifest");
+    let list = root.split_once(&format!("\n{key} = [")).and_then(|(_, rest)| rest.split_once(']'));
+    let mut folders = BTreeSet::new();
+    for entry in list.expect("the list").0.split('"').skip(1).step_by(2) {
+        match entry.strip_suffix("/*") {
+            Some(group) => {
+                let children = fs::read_dir(group).expect("a group of crates");
+                folders.extend(children.map(|child| child.expect("an entry").path()));
+            }
+            None => folders.extend([PathBuf::from(entry)]),
+        }
+    }
+    folders.retain(|folder| folder.is_dir());
+    folders
 }
 
 /// The name of a manifest's package.

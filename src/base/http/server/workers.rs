@@ -341,7 +341,6 @@ impl Thread {
 /// Has the kernel drop the first packet of each new connection. Its client repeats the packet, is
 /// then refused, and can safely go elsewhere. A connection that is established while the socket
 /// closes would be reset instead, after the client has sent its request.
-#[cfg(target_os = "linux")]
 fn ignore_new_clients(socket: &TcpListener) -> io::Result<()> {
     use socket2::{SockFilter, SockRef};
 
@@ -357,11 +356,6 @@ fn ignore_new_clients(socket: &TcpListener) -> io::Result<()> {
         SockFilter::new(KEEP_BYTES, 0, 0, 0),
         SockFilter::new(KEEP_BYTES, 0, 0, u32::MAX),
     ])
-}
-
-#[cfg(not(target_os = "linux"))]
-fn ignore_new_clients(_: &TcpListener) -> io::Result<()> {
-    Err(io::ErrorKind::Unsupported.into())
 }
 
 /// Accepts a connection without blocking.

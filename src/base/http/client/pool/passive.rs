@@ -1,5 +1,5 @@
 //! Passive health: how the results of callers' requests take a target out of use.
-//! `docs/backends.md#signals` lists all signals.
+//! `docs/internals/pools.md#signals` lists all signals.
 
 use std::sync::atomic::Ordering::Relaxed;
 
