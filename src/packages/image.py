@@ -21,11 +21,9 @@ DATA = "var/lib/turnpike"
 # Nobody's number on any machine; the chart in helm/ runs pods as this user too.
 USER = 65532
 CERTIFICATES = pathlib.Path("/etc/ssl/certs/ca-certificates.crt")
-# Of the packages whose files are in the image, on Debian and its relatives.
-LICENCES = [
-    pathlib.Path("/usr/share/doc", name, "copyright")
-    for name in ("libc6", "libgcc-s1", "ca-certificates")
-]
+# The packages whose files are in the image, on Debian and its relatives.
+PACKAGES = ("libc6", "libgcc-s1", "ca-certificates")
+LICENCES = [pathlib.Path("/usr/share/doc", name, "copyright") for name in PACKAGES]
 # With the defaults, and with TLS as the chart sets it up.
 PORTS = [8080, 9000, 9090, 9400, 8443, 9443, 9543]
 

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""Builds the release packages: container image, Debian package, tarball, and their checksums.
+"""Packages a binary: container image, Debian package, tarball, chart, bill of materials, checksums.
 
-The packages are for the machine that runs this script: x86_64 or aarch64. The same binary always
-gives the same bytes. Files get the time in SOURCE_DATE_EPOCH, or the time of the latest commit.
+make-release calls this script. The packages are for the machine that runs it. The same binary
+always gives the same bytes. Files get the time in SOURCE_DATE_EPOCH, or that of the latest commit.
 
 Requires Python 3.11, Cargo, dpkg-deb and binutils.
 """
@@ -16,6 +16,7 @@ import subprocess
 import tempfile
 import tomllib
 
+import bill_of_materials
 import image
 import licences
 from archives import compression_level, gzipped, output, put, sha256, tar, time
@@ -59,6 +60,9 @@ def install(prefix, binary, zsh="site-functions"):
     put(prefix / "bin/turnpike", binary, 0o755)
     put(prefix / "lib/systemd/system/turnpike.service", HERE / "turnpike.service")
     put(prefix / "lib/sysusers.d/turnpike.conf", HERE / "sysusers.conf")
+    put(prefix / "share/turnpike/alerts.yaml", TOP / "helm/alerts.yaml")
+    for dashboard in (TOP / "helm/dashboards").glob("*.json"):
+        put(prefix / "share/turnpike/dashboards" / dashboard.name, dashboard)
     completions = {
         "bash": "bash-completion/completions/turnpike",
         "fish": "fish/vendor_completions.d/turnpike.fish",
@@ -125,6 +129,25 @@ def write_deb(path, binary, architecture, version, description, documents):
         output("dpkg-deb", "--root-owner-group", *compression, "--build", root, path)
 
 
+def write_chart(path: pathlib.Path) -> None:
+    """Writes the archive that `helm package` would, but with the release's time and owner."""
+    with tempfile.TemporaryDirectory() as directory, path.open("wb") as file:
+        for source in filter(pathlib.Path.is_file, (TOP / "helm").rglob("*")):
+            put(directory / source.relative_to(TOP / "helm"), source)
+        with gzipped(file) as stream:
+            tar(stream, pathlib.Path(directory), top="turnpike")
+
+
+def write_bill(
+    path: pathlib.Path, binary: pathlib.Path, architecture: str, version: str, created: str
+) -> None:
+    """Writes the bill of materials."""
+    with binary.open("rb") as file:
+        digest = sha256(file)
+    of_image = bill_of_materials.image_packages(image.PACKAGES, architecture)
+    put(path, bill_of_materials.render(version, created, digest, of_image))
+
+
 def main():
     arguments = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
     arguments.add_argument("directory", type=pathlib.Path, help="output directory")
@@ -142,13 +165,13 @@ def main():
     glibc(binary)
     version = output(binary, "--version").split()[1]
     description = tomllib.loads((TOP / "Cargo.toml").read_text())["package"]["description"]
-    created = datetime.datetime.fromtimestamp(time(), datetime.UTC)
+    created = datetime.datetime.fromtimestamp(time(), datetime.UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
     about = {
         "org.opencontainers.image.title": "turnpike",
         "org.opencontainers.image.description": description,
         "org.opencontainers.image.version": version,
         "org.opencontainers.image.licenses": "Apache-2.0",
-        "org.opencontainers.image.created": created.strftime("%Y-%m-%dT%H:%M:%SZ"),
+        "org.opencontainers.image.created": created,
     }
     given.directory.mkdir(parents=True, exist_ok=True)
     place = lambda name: given.directory / name
@@ -156,12 +179,16 @@ def main():
         place(f"turnpike-{version}-{name}.oci.tar"),
         place(f"turnpike-{version}-{name}.tar.gz"),
         place(f"turnpike_{version.replace('-', '~')}_{architecture}.deb"),
+        place(f"turnpike-{version}.tgz"),
+        place(f"turnpike-{version}-{name}.cdx.json"),
     ]
     with packages[0].open("wb") as file:
         image.write(file, binary, architecture, version, about, documents)
     with packages[1].open("wb") as file:
         write_tarball(file, binary, f"turnpike-{version}", documents)
     write_deb(packages[2], binary, architecture, version, description, documents)
+    write_chart(packages[3])
+    write_bill(packages[4], binary, architecture, version, created)
     sums = ""
     for package in packages:
         with package.open("rb") as file:

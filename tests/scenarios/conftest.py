@@ -100,6 +100,7 @@ LONGEST = (
 def pytest_addoption(parser):
     parser.addoption("--skips-file", help="append a line to this file for each skipped scenario")
     parser.addoption("--long", action="store_true", help="also run the cases marked `long`")
+    parser.addoption("--part", default="1/1", help="K/N: run the Kth of N parts of the files")
 
 
 def pytest_terminal_summary(terminalreporter, config):
@@ -131,7 +132,8 @@ def pytest_configure(config):
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(config, items):
-    """Leaves out the `long` cases, but never a whole function, and puts the longest files first."""
+    """Leaves out the `long` cases, but never a whole function, and puts the longest files first.
+    The files are then dealt to the parts in turn."""
     if not config.getoption("--long"):
         function = lambda item: item.nodeid.partition("[")[0]
         usual = [item for item in items if not item.get_closest_marker("long")]
@@ -144,6 +146,10 @@ def pytest_collection_modifyitems(config, items):
         items[:] = usual
     rank = {name: number for number, name in enumerate(LONGEST)}
     items.sort(key=lambda item: rank.get(item.path.stem, len(rank)))
+    part, parts = map(int, config.getoption("--part").split("/"))
+    files = set([*dict.fromkeys(item.path for item in items)][part - 1 :: parts])
+    config.hook.pytest_deselected(items=[item for item in items if item.path not in files])
+    items[:] = [item for item in items if item.path in files]
 
 
 def eventually(condition, within=30.0, what="the condition", pause=0.02):

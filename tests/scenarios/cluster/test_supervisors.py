@@ -127,9 +127,10 @@ def commands(site, _):
 
 
 def unit(site, _):
-    shown = tomllib.loads(block("unit_settings"))["join"]
+    settings = block("ten_nodes").split("EOF")[1].removeprefix("'")
+    shown = tomllib.loads(settings)["join"]
     file = site.directory / "turnpike.toml"
-    file.write_text(site.translate(block("unit_settings"), shown))
+    file.write_text(site.translate(settings, shown))
     file.chmod(0o640)
     for machine in site.machines:
         machine.flags = ["--config", file]

@@ -15,11 +15,18 @@ import tarfile
 
 import pytest
 import yaml
+from cyclonedx.schema import SchemaVersion
+from cyclonedx.validation.json import JsonStrictValidator
+from packageurl import PackageURL
 
-from conftest import BINARY, CLUSTER_SECRET, KEY, SECRET, Node, fetch
+from charts import needs_helm, render
+from conftest import BINARY, CLUSTER_SECRET, KEY, SECRET, Node, eventually, fetch
 from functions import ECHO, NODE, call, make
 from machines import machine
+from manual import block
+from monitoring import needs_prometheus
 from networks import mounts
+from sites import site
 
 ROOT = pathlib.Path(__file__).parents[3]
 SOURCES = ROOT / "src/packages"
@@ -106,8 +113,9 @@ def test_the_same_program_gives_the_same_bytes_with_licence_notices(tmp_path):
     assert sums == (second / "SHA256SUMS").read_text()
     named = dict(reversed(line.split("  ")) for line in sums.splitlines())
     assert named == {path.name: digest(path) for path in first.iterdir() if path.suffix}
-    assert len(named) == 3
+    assert len(named) == 5
     check_notices(first)
+    check_bill(only(first, "*.cdx.json").read_text(), digest(tmp_path / "program"))
     # A release candidate comes before its release.
     deb = only(first, "turnpike_1.2.0~rc.1_*.deb")
     order = ["dpkg", "--compare-versions", deb.name.split("_")[1], "lt", "1.2.0"]
@@ -139,6 +147,32 @@ def check_notices(packages):
     # Neither the crates of tests nor the paths of the build machine are listed.
     for part in ("\nproptest ", str(ROOT) + "/", ".cargo/", ".rustup/"):
         assert part not in listed
+
+
+def check_bill(text, binary_digest):
+    """The bill of materials is valid, and lists what is linked, embedded and in the image."""
+    error = JsonStrictValidator(SchemaVersion.V1_6).validate_str(text)
+    assert not error, error.data.message
+    bill = json.loads(text)
+    assert bill["metadata"]["component"]["hashes"][0]["content"] == binary_digest
+    urls = [PackageURL.from_string(one["purl"]) for one in bill["components"]]
+    assert [url.version for url in urls] == [one["version"] for one in bill["components"]]
+    names = {(url.type, url.name) for url in urls}
+    assert names > {("cargo", "tokio"), ("cargo", "tikv-jemalloc-sys"), ("npm", "uplot")}
+    assert names > {("generic", "rust-std"), ("deb", "libc6")}
+    assert ("cargo", "proptest") not in names
+    [tokio] = [one for one in bill["components"] if one["name"] == "tokio"]
+    assert f'checksum = "{tokio["hashes"][0]["content"]}"' in (ROOT / "Cargo.lock").read_text()
+
+
+@needs_helm
+def test_the_packaged_chart_renders_like_its_folder(packages):
+    values = {
+        "secret": "keys",
+        "prometheusRule": {"enabled": True},
+        "dashboards": {"enabled": True},
+    }
+    assert render(values=values, chart=only(packages, "*.tgz")) == render(values=values)
 
 
 @pytest.mark.parametrize(
@@ -357,6 +391,50 @@ def test_a_tarball_runs_a_node_as_a_service(booted, packages, tmp_path):
     booted.must("sh", "-c", "echo 'no-such-setting = 1' >>/etc/turnpike.toml")
     assert booted.run("systemctl", "start", "turnpike").returncode != 0
     assert shown(booted, "ActiveState") == "failed"
+
+
+@needs_prometheus
+def test_ten_commands_lead_from_the_package_to_a_canary_on_three_machines(packages, tmp_path):
+    blocks = [block("ten_nodes"), block("ten_monitor"), block("ten_publish"), block("ten_canary")]
+    install, monitor, publish, canary = blocks
+    assert len(re.sub(r"<<'EOF'\n.*?\nEOF", "", "".join(blocks), flags=re.S).splitlines()) <= 10
+
+    with site(tmp_path, only(packages, "*.deb")) as machines:
+        first = machines[0]
+
+        def enter(copy, commands):
+            return copy.must("bash", "-euc", f"cd /mnt\n{commands}", timeout=240)
+
+        def get(url, *options):
+            return first.run("curl", "--silent", "--fail", *options, url).stdout
+
+        for copy in machines:
+            enter(copy, install if copy is first else install.replace(" prometheus\n", "\n"))
+        for copy in machines:
+            is_active = lambda copy=copy: shown(copy, "ActiveState") == "active"
+            eventually(is_active, within=120, what="the node")
+        enter(first, monitor)
+        printed = enter(first, publish)
+        key, url = (re.search(rf"^{name}: +(\S+)", printed, re.M)[1] for name in ("API key", "URL"))
+
+        def responses(*options):
+            hosts = ("192.0.2.1", "192.0.2.2", "192.0.2.3")
+            return [get(url.replace("127.0.0.1", host), *options) for host in hosts]
+
+        assert responses() == [""] * 3
+        assert responses("--header", f"x-api-key: {key}") == ["192.0.2.10"] * 3
+        canary = canary.replace("KEY", key).replace("URL", url)
+        exported = publish.splitlines()[0]
+        assert "promoted" in enter(first, f"{exported}\ntrap 'kill %1' EXIT\n{canary}")
+        assert responses() == [""] * 3
+        assert responses("--header", f"x-api-key: {key}") == ["192.0.2.11"] * 3
+
+        def scraped():
+            query = "query=count(turnpike_cluster_has_leader == 1)"
+            return '"3"]' in get("http://127.0.0.1:9090/api/v1/query", "--data-urlencode", query)
+
+        eventually(scraped, within=90, what="the metrics of three nodes", pause=1)
+        assert "TurnpikeNoLeader" in get("http://127.0.0.1:9090/api/v1/rules")
 
 
 def test_the_unit_is_confined(packages, tmp_path):

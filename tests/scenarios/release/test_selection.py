@@ -45,6 +45,24 @@ def test_long_only_adds_cases(tmp_path, mark, options, status, words):
     assert done.returncode == status and words in done.stdout + done.stderr, done
 
 
+def test_each_file_is_in_exactly_one_part(tmp_path):
+    names = ["test_a", "test_b", "test_terraform", "test_helm_cluster", "test_c"]
+    for name in names:
+        (tmp_path / f"{name}.py").write_text("def test_one(): pass\ndef test_two(): pass\n")
+    parts = []
+    for part in ("1/2", "2/2"):
+        listed = subprocess.check_output(
+            [sys.executable, "-m", "pytest", "-p", "conftest", "-q", "--co", "--part", part],
+            cwd=tmp_path,
+            env=os.environ | {"PYTHONPATH": f"{SCENARIOS}:{SCENARIOS / 'support'}"},
+            text=True,
+        )
+        parts.append([line.partition(".")[0] for line in listed.splitlines() if "::" in line])
+    assert sorted(parts[0] + parts[1]) == sorted(names * 2)
+    # The two longest files are in different parts.
+    assert [part[0] for part in parts] == ["test_helm_cluster", "test_terraform"]
+
+
 @pytest.mark.parametrize(
     ("change", "error"),
     [

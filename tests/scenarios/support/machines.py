@@ -4,6 +4,7 @@ what is written there is gone with it."""
 import contextlib
 import os
 import pathlib
+import secrets
 import signal
 import subprocess
 
@@ -56,11 +57,11 @@ class Machine:
         own = self.process.pid
         return pathlib.Path(f"/proc/{own}/task/{own}/children").read_text().strip()
 
-    def run(self, *command, **options):
+    def run(self, *command, timeout=60, **options):
         """Runs a command there, as root; gives what became of it."""
         inside = ["nsenter", "--all", "--target", self.systemd, "--", *map(str, command)]
         return subprocess.run(
-            inside, capture_output=True, text=True, timeout=60, check=False, **options
+            inside, capture_output=True, text=True, timeout=timeout, check=False, **options
         )
 
     def must(self, *command, **options):
@@ -81,15 +82,17 @@ def control_group():
     for line in pathlib.Path("/proc/mounts").read_text().splitlines():
         _, place, kind, *_ = line.split()
         if kind == "cgroup2":
-            group = pathlib.Path(place, f"turnpike-tests-{os.getpid()}")
+            group = pathlib.Path(place, f"turnpike-tests-{secrets.token_hex(4)}")
             group.mkdir()
             return group
     raise OSError("no control groups of the second version are mounted")
 
 
 @contextlib.contextmanager
-def machine(directory, given):
-    """Boots a copy that sees the directory `given` as /mnt, or skips the scenario."""
+def machine(directory, given, network=None):
+    """Boots a copy that sees the directory `given` as /mnt, or skips the scenario. `network` names
+    a network namespace to use instead of this machine's."""
+    inside = ["nsenter", f"--net=/run/netns/{network}"] if network else []
     directory.mkdir()
     try:
         group = control_group()
@@ -100,7 +103,7 @@ def machine(directory, given):
     try:
         with mounts(), log.open("w") as file:
             process = subprocess.Popen(
-                ["sh", "-c", BOOT, "sh", group, directory, given],
+                [*inside, "sh", "-c", BOOT, "sh", group, directory, given],
                 stdin=subprocess.DEVNULL,
                 stdout=file,
                 stderr=file,
