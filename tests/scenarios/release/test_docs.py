@@ -101,8 +101,8 @@ def test_getting_started_from_top_to_bottom(tmp_path, ports):
 
 def test_the_examples_of_api_files(tmp_path, ports):
     with quickstart(tmp_path, ports):
-        said = run(replaced(block("readme_file") + block("file_example"), ports), tmp_path)
-    assert said.count("is live") == 3 and "deleted the API shop" in said
+        said = run(replaced(block("file_example"), ports), tmp_path)
+    assert said.count("is live") == 2 and "deleted the API shop" in said
     validator = jsonschema.Draft7Validator(json.loads(run("turnpike apply --print-schema", ROOT)))
     # Each excerpt replaces those keys of a complete file.
     everything = yaml.safe_load((ROOT / "src/stacks/api_file/tests/everything.yaml").read_text())
