@@ -27,6 +27,8 @@ jobs:
         with:
           path: target/tools/*-release
           key: releases-${{ hashFiles('tests/fetch-tools') }}
+      # The tests need more disk space than a runner is promised.
+      - run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet
       - run: rustup toolchain install 1.95 --profile minimal --component clippy,rustfmt
       # Root runs the scenarios with namespaces, mounts and Kubernetes.
       - run: sudo --preserve-env env "PATH=$PATH" CARGO_INCREMENTAL=0 tests/run --strict --part ${{ matrix.part }}/4

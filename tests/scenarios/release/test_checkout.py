@@ -34,14 +34,17 @@ class Checkout:
         self.write("target/python/requirements.txt", "")
         self.write("tests/scenarios/a/test_a.py", "mark.alone")
         self.write(".gitignore", "/target")
-        (self.root / "target/tools/previous-sources").mkdir(parents=True)
-        programs = ["tests/cargo", "tests/fetch-tools", "target/bin/cargo"]
+        for tool in ("previous-sources", "scripts"):
+            (self.root / "target/tools" / tool).mkdir(parents=True)
+        programs = ["tests/cargo", "tests/fetch-tools", "tests/check-scripts"]
+        programs += ["target/bin/cargo", "target/bin/rustfmt"]
         programs += [f"target/bin/{name}" for name in ("clippy-driver", "actionlint", "shellcheck")]
         programs += [f"target/python/bin/{name}" for name in ("python", "ruff", "mypy")]
         for name in programs:
             self.stand_in(name)
         self.stand_in("target/bin/rustc", 'echo "rustc $ACTIVE (commit date)"')
         self.stand_in("target/bin/rustup", RUSTUP)
+        self.stand_in("target/bin/node", "echo ${NODE:-v20.0.0}")
 
     def write(self, name, text):
         (self.root / name).parent.mkdir(parents=True, exist_ok=True)
@@ -110,8 +113,8 @@ def test_scripts_select_the_pinned_rust_under_any_name(checkout, active, install
 def test_the_parts_together_run_each_step_once(checkout, parts):
     whole = checkout.calls_of("tests/run")
     each = [checkout.calls_of(f"tests/run --part {k}/{parts}") for k in range(1, parts + 1)]
-    tests = [call for call in whole if re.match("python|cargo test|ruff|mypy|actionlint", call)]
-    assert len(tests) >= 10
+    tests = [call for call in whole if re.match("python|cargo test|ruff|mypy|check|action", call)]
+    assert len(tests) >= 11
     for call in tests:
         if "--part 1/1" in call:
             for k, calls in enumerate(each, 1):
@@ -127,10 +130,16 @@ def test_an_invalid_part_runs_nothing(checkout, part):
     assert done.returncode == 2 and "--part" in done.stderr and not checkout.calls.read_text()
 
 
+def test_a_run_that_would_fail_for_a_missing_program_does_not_start(checkout):
+    done = checkout.run("tests/run", NODE="v18.19.0")
+    assert done.returncode == 1 and "Node.js 20 or later is missing" in done.stderr
+    assert checkout.run("tests/run --smoke", NODE="none").returncode == 0
+
+
 def test_a_run_starts_with_what_it_will_skip_and_why(checkout):
     shutil.copy(ROOT / "tests/fetch-tools", checkout.root / "tests")
     programs = ["awk", "bash", "cat", "cc", "cut", "dirname", "env", "grep", "make", "mkdir"]
-    for name in [*programs, "python3", "sed", "uname"]:
+    for name in [*programs, "curl", "git", "python3", "sed", "uname"]:
         (checkout.root / "target/bin" / name).symlink_to(shutil.which(name))
     # The first step that needs another program fails, so nothing is fetched.
     done = checkout.run("PATH=$PWD/target/bin tests/run", ACTIVE="2.0.0", TOOLCHAINS="")

@@ -24,7 +24,6 @@ from conftest import BINARY, CLUSTER_SECRET, KEY, SECRET, Node, eventually, fetc
 from functions import ECHO, NODE, call, make
 from machines import machine
 from manual import block
-from monitoring import needs_prometheus
 from networks import mounts
 from sites import site
 
@@ -393,7 +392,6 @@ def test_a_tarball_runs_a_node_as_a_service(booted, packages, tmp_path):
     assert shown(booted, "ActiveState") == "failed"
 
 
-@needs_prometheus
 def test_ten_commands_lead_from_the_package_to_a_canary_on_three_machines(packages, tmp_path):
     blocks = [block("ten_nodes"), block("ten_monitor"), block("ten_publish"), block("ten_canary")]
     install, monitor, publish, canary = blocks

@@ -17,6 +17,7 @@ from machines import machine
 from networks import Network, ip, mounts
 
 BACKENDS = ["192.0.2.10", "192.0.2.11"]
+ARCHIVES = sorted((TOOLS / "prometheus").glob("*.deb"))
 PREPARE = """
 rm -rf /etc/apt/sources.list.d/* /var/lib/apt/lists/*
 echo 'deb [trusted=yes] file:/mnt ./' >/etc/apt/sources.list
@@ -29,11 +30,11 @@ systemctl set-environment AWS_EC2_METADATA_DISABLED=true
 
 
 def repository(directory, package):
-    """Writes a repository for apt. Prometheus has no archives here if it is installed."""
+    """Writes a repository for apt."""
     directory.mkdir()
     shutil.copy(package, directory)
     entries = []
-    for archive in (TOOLS / "prometheus").glob("*.deb"):
+    for archive in ARCHIVES:
         content = archive.read_bytes()
         name = f"{len(entries)}.deb"
         (directory / name).write_bytes(content)
@@ -57,6 +58,8 @@ def site(directory, package):
     """Boots the machines, or skips the scenario."""
     if os.geteuid() != 0:
         pytest.skip("only root can boot copies of this machine")
+    if not ARCHIVES:
+        pytest.skip("run `tests/fetch-tools prometheus`")
     given, network = repository(directory / "mnt", package), Network(3)
     with contextlib.ExitStack() as stack:
         stack.callback(remove, network)
