@@ -6,6 +6,7 @@
 use std::cell::RefCell;
 use std::io;
 use std::net::{TcpListener, TcpStream};
+use std::num::NonZeroU32;
 use std::rc::{self, Rc};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
@@ -167,7 +168,7 @@ impl Workers {
 
     /// Closes the socket and ends the threads. If `gracefully`, requests in flight finish first.
     pub async fn stop(&self, gracefully: bool) {
-        if gracefully && self.socket.upgrade().is_some_and(|it| ignore_new_clients(&it).is_ok()) {
+        if gracefully && self.socket.upgrade().is_some_and(|it| keep_new_clients_out(&it).is_ok()) {
             sleep(HANDSHAKE_TIME).await;
         }
         self.team.is_stopping.send_replace(true);
@@ -338,9 +339,22 @@ impl Thread {
     }
 }
 
-/// Has the kernel drop the first packet of each new connection. Its client repeats the packet, is
-/// then refused, and can safely go elsewhere. A connection that is established while the socket
-/// closes would be reset instead, after the client has sent its request.
+/// Stops new connections, so that their clients can safely go elsewhere. A connection that is
+/// established while the socket closes would be reset instead, after the client has sent its request.
+fn keep_new_clients_out(socket: &TcpListener) -> io::Result<()> {
+    // Without privileges, recent kernels reject the filter, and those before 5.7 reject the binding.
+    ignore_new_clients(socket).or_else(|_| refuse_new_clients(socket))
+}
+
+/// Binds the socket to an interface that does not exist, so the kernel refuses new connections.
+/// Handshakes in progress still finish. The option applies to IPv6 too.
+fn refuse_new_clients(socket: &TcpListener) -> io::Result<()> {
+    let nowhere = NonZeroU32::new(i32::MAX.unsigned_abs());
+    socket2::SockRef::from(socket).bind_device_by_index_v4(nowhere)
+}
+
+/// Has the kernel drop the first packet of each new connection. Its client repeats the packet, and
+/// is then refused.
 fn ignore_new_clients(socket: &TcpListener) -> io::Result<()> {
     use socket2::{SockFilter, SockRef};
 
@@ -408,6 +422,23 @@ mod tests {
             let worker: Box<dyn Worker> = Box::new(Numbered(started.fetch_add(1, Relaxed) as u8));
             Box::pin(async { Ok(worker) })
         })
+    }
+
+    #[test]
+    fn new_clients_are_kept_out_and_waiting_ones_are_served() {
+        use std::io::{Read, Write};
+
+        for stop in [keep_new_clients_out, refuse_new_clients] {
+            let socket = TcpListener::bind("127.0.0.1:0").unwrap();
+            let address = socket.local_addr().unwrap();
+            let mut waiting = TcpStream::connect(address).unwrap();
+            stop(&socket).unwrap();
+            assert!(TcpStream::connect_timeout(&address, Duration::from_millis(200)).is_err());
+            waiting.write_all(b"a").unwrap();
+            let (mut accepted, _) = socket.accept().unwrap();
+            accepted.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
+            assert_eq!(accepted.read(&mut [0]).unwrap(), 1);
+        }
     }
 
     #[test]
