@@ -91,9 +91,9 @@ pub(crate) async fn run(options: Options) -> anyhow::Result<()> {
                 launch.start().await.context("the stopped node does not start again")?
             }
             Way::Paused => {
-                node.process.pause().await?;
+                node.process.pause()?;
                 milliseconds.push(next_write(&other, begin).await?);
-                node.process.resume().await?;
+                node.process.resume()?;
                 node
             }
         };

@@ -6,6 +6,7 @@ use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
+use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 use tokio::io::{AsyncBufReadExt as _, BufReader, Lines};
 use tokio::net::TcpStream;
 use tokio::process::{Child, ChildStdout, Command};
@@ -23,9 +24,14 @@ struct Group(u32);
 
 impl Drop for Group {
     fn drop(&mut self) {
-        let group = format!("-{}", self.0);
-        let _ = std::process::Command::new("kill").args(["-KILL", "--", &group]).output();
+        if let Some(group) = as_pid(self.0) {
+            let _ = kill_process_group(group, Signal::KILL);
+        }
     }
+}
+
+fn as_pid(id: u32) -> Option<Pid> {
+    Pid::from_raw(id.try_into().ok()?)
 }
 
 impl Process {
@@ -116,29 +122,24 @@ impl Process {
     }
 
     /// Pauses the process until it is [resumed](Process::resume).
-    pub(crate) async fn pause(&self) -> anyhow::Result<()> {
-        self.signal("-STOP").await
+    pub(crate) fn pause(&self) -> anyhow::Result<()> {
+        self.signal(Signal::STOP)
     }
 
     /// Resumes a paused process.
-    pub(crate) async fn resume(&self) -> anyhow::Result<()> {
-        self.signal("-CONT").await
+    pub(crate) fn resume(&self) -> anyhow::Result<()> {
+        self.signal(Signal::CONT)
     }
 
-    /// Sends a signal, which is named as `kill` expects it.
-    pub(crate) async fn signal(&self, signal: &str) -> anyhow::Result<()> {
-        let sent = Command::new("kill").arg(signal).arg(self.pid.to_string()).status().await;
-        anyhow::ensure!(
-            sent.context("cannot run kill")?.success(),
-            "cannot signal process {}",
-            self.pid
-        );
-        Ok(())
+    /// Sends a signal.
+    pub(crate) fn signal(&self, signal: Signal) -> anyhow::Result<()> {
+        let pid = as_pid(self.pid).context("the process has no valid ID")?;
+        kill_process(pid, signal).with_context(|| format!("cannot signal process {}", self.pid))
     }
 
     /// Ends the process with SIGTERM, and waits until it is gone.
     pub(crate) async fn stop(mut self, timeout: Duration) -> anyhow::Result<()> {
-        self.signal("-TERM").await?;
+        self.signal(Signal::TERM)?;
         let ended = tokio::time::timeout(timeout, self.child.wait()).await;
         ended.with_context(|| format!("process {} did not end within {timeout:?}", self.pid))??;
         Ok(())
@@ -151,8 +152,8 @@ pub(crate) async fn output_of_parent(mut command: Command) -> anyhow::Result<Vec
     struct Parent(Child);
     impl Drop for Parent {
         fn drop(&mut self) {
-            if let Some(pid) = self.0.id() {
-                let _ = std::process::Command::new("kill").arg(pid.to_string()).status();
+            if let Some(pid) = self.0.id().and_then(as_pid) {
+                let _ = kill_process(pid, Signal::TERM);
             }
         }
     }

@@ -6,6 +6,7 @@
 use std::time::{Duration, Instant};
 
 use reqwest::Method;
+use rustix::process::Signal;
 use serde_json::json;
 
 use super::arena::{Arena, CONNECTIONS};
@@ -63,7 +64,7 @@ pub(super) async fn run(arena: &Arena, results: &mut Results) -> anyhow::Result<
         let call = fixture.call(Kind::Plain, &site, nginx.listeners)?;
         let mut study = Study { gateway: Peer::Nginx.name(), call, ..study };
         study.measure("nothing", async || Ok(())).await?;
-        study.measure("reloads 900 locations", async || nginx.process.signal("-HUP").await).await?;
+        study.measure("reloads 900 locations", async || nginx.process.signal(Signal::HUP)).await?;
     }
     Ok(())
 }
