@@ -18,7 +18,13 @@ TARGET = HERE.parents[1] / "target"
 # The release's files, from tests/fetch-tools.
 RELEASE = TARGET / "tools/previous-sources"
 COPY = TARGET / "tests/previous"
-KINDS = ("corrected result", "reworded text", "expects a rejection", "reads the sources")
+KINDS = (
+    "corrected result",
+    "reworded text",
+    "expects a rejection",
+    "reads the sources",
+    "faulty tool",
+)
 
 
 @dataclasses.dataclass

@@ -123,6 +123,8 @@ def test_a_websocket_function_pushes_to_its_domain_name(cloud):
     v2.create_stage(ApiId=api["ApiId"], StageName="live", AutoDeploy=True)
     url = f"{api['ApiEndpoint']}/live"
     trusting = ssl.create_default_context(cafile=cloud.directory / ".turnpike/ca.pem")
+    # This client reads and writes in two threads, and sometimes hangs on TLS 1.3's late tickets.
+    trusting.maximum_version = ssl.TLSVersion.TLSv1_2
     opened = socket.create_connection(("127.0.0.1", urlsplit(url).port))
     with connect(url, sock=opened, ssl=trusting) as client:
         client.send("hi")

@@ -11,6 +11,7 @@ import itertools
 import json
 import os
 import random
+import shutil
 import socket
 
 import pytest
@@ -109,6 +110,8 @@ def framework(request):
     """The address of an application."""
     if (tool := FRAMEWORKS[request.param]) and not (TOOLS / tool / "installed").exists():
         pytest.skip(f"run tests/fetch-tools {tool}")
+    if request.param == "tomcat" and not shutil.which("java"):
+        pytest.skip("run tests/fetch-tools java")
     server = Server(f"guarded-{request.param}", "127.0.0.1", free_port()).start()
     try:
         server.wait_ready()

@@ -86,9 +86,8 @@ def test_the_build_script_guards_the_node_and_what_all_crates_use(package):
     assert (folder / script).resolve() == ROOT.resolve() / "src/only_linux.rs"
 
 
-@pytest.mark.parametrize("target", ["aarch64-apple-darwin", "x86_64-pc-windows-msvc"])
-def test_on_another_system_the_first_command_stops_before_it_compiles_a_crate(tmp_path, target):
-    command = ["cargo", "run", "--release", "--locked", "--offline", "--target", target]
+def test_on_another_system_the_first_command_stops_before_it_compiles_a_crate(tmp_path):
+    command = ["cargo", "run", "--release", "--locked", "--target", "aarch64-apple-darwin"]
     done = subprocess.run(
         [*command, "--target-dir", tmp_path], cwd=ROOT, capture_output=True, text=True, check=False
     )

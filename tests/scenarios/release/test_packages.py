@@ -26,6 +26,7 @@ from machines import machine
 from manual import block
 from networks import mounts
 from sites import site
+from stored_files import unpack
 
 ROOT = pathlib.Path(__file__).parents[3]
 SOURCES = ROOT / "src/packages"
@@ -195,8 +196,7 @@ class Image:
     """A container image, unpacked as a runtime does it."""
 
     def __init__(self, archive, directory):
-        with tarfile.open(archive) as file:
-            file.extractall(directory / "layout", filter="data")
+        unpack(archive, directory / "layout")
         self.layout = directory / "layout"
         self.index = json.loads((self.layout / "index.json").read_text())
         [described] = self.index["manifests"]
@@ -204,8 +204,7 @@ class Image:
         self.settings = json.loads(self.blob(manifest["config"]).read_text())
         self.root = directory / "root"
         [layer] = manifest["layers"]
-        with tarfile.open(self.blob(layer)) as file:
-            file.extractall(self.root, filter="fully_trusted", numeric_owner=True)
+        unpack(self.blob(layer), self.root, "--same-owner", "--numeric-owner")
 
     def blob(self, described):
         """The file that a descriptor names, which has that digest and size."""

@@ -8,7 +8,6 @@ import json
 import pathlib
 import re
 import subprocess
-import tarfile
 import types
 
 import botocore.response
@@ -18,6 +17,7 @@ from conftest import BINARY, Node, eventually, fetch, nodes, plain, refused, rep
 from portal_accounts import Client
 from resumable import Raw
 from stacks import Stack
+from stored_files import unpack
 
 ROOT = pathlib.Path(__file__).parents[3]
 RELEASES = sorted(path for path in (ROOT / "tests/released").iterdir() if path.is_dir())
@@ -48,8 +48,7 @@ CORRECTED = {
 @contextlib.contextmanager
 def opened(release, directory):
     """Today's node on a copy of a release's data."""
-    with tarfile.open(release / "data.tar.gz") as archive:
-        archive.extractall(directory, filter="data")
+    unpack(release / "data.tar.gz", directory)
     environment = {"TURNPIKE_CLUSTER_SECRET": SECRET}
     node = Node(directory, 1, environment=environment)
     (directory / "data").rename(node.data)
@@ -390,8 +389,7 @@ def test_a_cluster_of_0_4_0_returns_the_quota_tokens_that_it_saved(tmp_path, clo
     # Usage expires after four months, so the cluster starts shortly after it was recorded.
     then = datetime.date.fromisoformat(usage["day"]) + datetime.timedelta(2)
     moment.ahead = int((then - moment.now().date()).total_seconds())
-    with tarfile.open(FOURTH / "cluster.tar.gz") as archive:
-        archive.extractall(tmp_path, filter="data")
+    unpack(FOURTH / "cluster.tar.gz", tmp_path)
     with contextlib.ExitStack() as stack:
         for number in (1, 2, 3):
             # The data directories have these addresses.

@@ -76,6 +76,8 @@ class Network:
             ip("-n", space, "addr", "add", f"{self.host(number)}/30", "dev", "clients")
 
     def remove(self):
+        if self.third is None:
+            return  # Nothing was built, perhaps because `ip` is missing.
         for number in range(1, self.count + 1):
             ip("netns", "del", self.space(number), check=False)
             for kind in "ch":

@@ -5,7 +5,6 @@
 
 import collections
 import contextlib
-import ctypes
 import http.server
 import signal
 import socket
@@ -15,9 +14,8 @@ import threading
 
 #: Longest wait for a step of the scenario, in seconds.
 PATIENCE = 60
-SO_ATTACH_FILTER = 26
-#: A classic BPF program that drops every packet: `ret #0`.
-DROP_ALL = ctypes.create_string_buffer(struct.pack("HBBI", 0x06, 0, 0, 0))
+#: Linux drops packets with a lower TTL. Unlike a socket filter, this option needs no privileges.
+IP_MINTTL = 21
 
 Request = collections.namedtuple("Request", "method path headers")
 
@@ -131,8 +129,7 @@ class Target:
     def black_hole(self):
         """Drops all packets, also those of established connections, like a machine that is off."""
         self.is_black_hole = True
-        program = struct.pack("HP", 1, ctypes.addressof(DROP_ALL))
-        self.each_socket(lambda it: it.setsockopt(socket.SOL_SOCKET, SO_ATTACH_FILTER, program))
+        self.each_socket(lambda it: it.setsockopt(socket.IPPROTO_IP, IP_MINTTL, 255))
 
     def stop(self):
         """Closes all connections, and refuses new ones."""
