@@ -13,7 +13,7 @@ use tokio::task::JoinSet;
 use super::server::Target;
 use crate::cores;
 use crate::output;
-use crate::process::Process;
+use crate::process::{self, Process};
 
 /// Number of connections that are opened concurrently.
 const CONCURRENT_OPENS: u32 = 32;
@@ -139,8 +139,14 @@ impl Load<'_> {
     /// Opens idle connections.
     pub(crate) async fn hold(&self, cores: &str) -> anyhow::Result<Held> {
         let Running(mut process) = self.start(cores)?;
-        let per_second =
-            process.announced("open ", OPEN_TIMEOUT).await.context("idle connections")?;
+        let per_second = process.announced("open ", OPEN_TIMEOUT).await.with_context(|| {
+            format!(
+                "cannot open {} connections; a node needs an open file limit (ulimit -n) that is \
+                 a third higher. The load generator's log ends: {}",
+                self.connections,
+                process::tail(&self.target.log)
+            )
+        })?;
         Ok(Held { per_second: per_second.parse()?, _process: process })
     }
 

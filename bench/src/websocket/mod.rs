@@ -42,8 +42,8 @@ pub(crate) struct Options {
     /// The echo server of bench/peers/fastwebsockets, to measure it as well
     #[arg(long, value_name = "PATH")]
     fastwebsockets: Option<PathBuf>,
-    /// Number of idle connections. Each server and the load generator need as many open files,
-    /// which the machine must allow.
+    /// Number of idle connections. A node reserves some of its open files, so the default
+    /// needs a limit of 14,000.
     #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     connections: u32,
     #[command(flatten)]

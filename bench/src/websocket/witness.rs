@@ -39,9 +39,9 @@ const POLL: Duration = Duration::from_millis(100);
 pub(crate) struct Options {
     #[command(flatten)]
     common: Common,
-    /// Number of connections of each of the three nodes. Each node and each of three load
-    /// generators needs as many open files.
-    #[arg(long, default_value_t = 16_000, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
+    /// Number of connections of each of the three nodes. A node reserves some of its open files,
+    /// so the default needs a limit of 20,000.
+    #[arg(long, default_value_t = 15_000, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     connections: u32,
 }
 

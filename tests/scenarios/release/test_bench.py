@@ -82,6 +82,13 @@ def test_nodes_replicate_each_others_connections():
     assert report["connections"] == 180 and len(report["rows"]) == 6
 
 
+def test_too_few_open_files_are_named_as_the_cause():
+    command = ["bash", "-c", 'ulimit -n 600 && exec "$0" witness', BENCH]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
+    assert done.returncode == 1 and "cannot open 500 connections" in done.stderr, done.stderr
+    assert "ulimit -n" in done.stderr
+
+
 def test_turnpike_and_nginx_answer_every_request():
     nginx = shutil.which("nginx") or shutil.which("nginx", path="/usr/sbin")
     words = ["--modes", "alternating", "--rounds", "1", "--seconds", "1"]
