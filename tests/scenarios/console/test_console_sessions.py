@@ -145,9 +145,12 @@ def test_passwords(one: Node) -> None:
 def test_the_read_only_user_of_the_manual(one: Node, tmp_path: pathlib.Path) -> None:
     exports = (
         f"export AWS_ENDPOINT_URL={one.admin} AWS_DEFAULT_REGION=us-east-1 PASSWORD='{FIRST}' "
-        f"AWS_ACCESS_KEY_ID='{KEY}' AWS_SECRET_ACCESS_KEY='{SECRET}'\n"
+        f"AWS_ACCESS_KEY_ID='{KEY}' AWS_SECRET_ACCESS_KEY='{SECRET}' "
+        f"TURNPIKE_ADMIN_URL={one.admin}\n"
     )
-    run(exports + block("console_reader"), tmp_path)
+    printed = run(exports + block("console_reader") + block("console_password"), tmp_path)
+    key, secret = re.findall(r"^export \w+='(.*)'$", printed, re.M)
+    assert Visitor(one).sign_in(key=key, secret=secret).status == 303
     visitor = Visitor(one)
     assert visitor.sign_in(user="ann", password=FIRST, new=SECOND).status == 303
     assert visitor.ask(f"{ROOT}/apis").status == 200

@@ -122,6 +122,12 @@ def test_the_index_lists_every_page():
     assert listed == {page.name for page in PAGES} - {"README.md"}
 
 
+def test_no_page_sends_its_reader_to_amazon():
+    for page in PAGES:
+        text = page.read_text()
+        assert "turnpike env" in text or not re.search(r"(^ *|\$\()aws \w", text, re.M), page.name
+
+
 def test_the_readme_shows_how_to_set_up_and_test():
     text = PAGES[0].read_text()
     assert "cargo run --release -- quickstart" in text and "tests/run" in text

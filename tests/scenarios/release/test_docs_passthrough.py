@@ -11,6 +11,8 @@ ASK = """socket.io.engine.on("upgrade", async () => {
   console.log(await socket.emitWithAck("who"));
   socket.close();
 });"""
+IMPORTED = r"imported as (?P<API>\w+).*API key: +(?P<KEY>\S+)"
+APPLIED = r"applied; chat \((?P<API>\w+).*\n(?P<KEY>\S+)\n$"
 
 
 @needs_modules
@@ -21,14 +23,15 @@ def test_each_service_is_behind_a_key_after_three_commands(tmp_path):
 
         def follow(service, client, *interpreter):
             said = run(replaced(service, ports), tmp_path)
-            made = re.search(r"imported as (?P<API>\w+).*API key: +(?P<KEY>\S+)", said, re.S)
+            made = re.search(IMPORTED, said, re.S) or re.search(APPLIED, said, re.S)
             command = [*interpreter, replaced(client, ports)]
             return subprocess.check_output(
                 command, env=ENVIRONMENT | made.groupdict(), text=True, timeout=60
             ).strip()
 
         with quickstart(tmp_path, ports):
-            who = follow(block("socketio_service"), block("socketio_client") + ASK, "node", "-e")
-            assert who in (ports["3001"], ports["3002"])
+            for service in block("socketio_file"), block("socketio_service"):
+                who = follow(service, block("socketio_client") + ASK, "node", "-e")
+                assert who in (ports["3001"], ports["3002"])
             echo = follow(block("grpc_service"), block("grpc_client"), sys.executable, "-c")
             assert echo == "b'hello'"
