@@ -141,8 +141,8 @@ impl Load<'_> {
         let Running(mut process) = self.start(cores)?;
         let per_second = process.announced("open ", OPEN_TIMEOUT).await.with_context(|| {
             format!(
-                "cannot open {} connections; a node needs an open file limit (ulimit -n) that is \
-                 a third higher. The load generator's log ends: {}",
+                "cannot open {} connections; check that the open file limit (ulimit -n) is a third \
+                 higher than that number. The load generator's log ends: {}",
                 self.connections,
                 process::tail(&self.target.log)
             )
