@@ -58,8 +58,14 @@ def protect(nodes, limit):
 
 
 def test_a_rate_based_rule_holds_across_nodes(three):
-    urls, limited = protect(three, LIMIT)
     clients = [node.client("wafv2") for node in three]
+    # A node reports to a new member after up to a second, and an optimized build gets here sooner.
+    for sender in range(3):
+        urls, limited = protect(three, 10)
+        is_heard = lambda: fetch(urls[sender]) and all(map(limited, clients))
+        eventually(is_heard, what="the reports of a node")
+
+    urls, limited = protect(three, LIMIT)
     assert [fetch(urls[number % 3]).status for number in range(LIMIT)] == [200] * LIMIT
     assert limited(clients[0]) == []
 
