@@ -1,4 +1,4 @@
-//! Choosing the side of a canary for a request. Accepted results are in `docs/internals/performance.md`.
+//! Choosing the side of a canary for a request.
 
 use divan::Bencher;
 use turnpike_model::id::{ApiId, StageName};

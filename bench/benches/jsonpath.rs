@@ -1,4 +1,4 @@
-//! JSONPath on a parsed body of 1 KB. Accepted results are in `docs/internals/performance.md`.
+//! JSONPath on a parsed body of 1 KB.
 
 use std::borrow::Cow;
 

@@ -1,5 +1,4 @@
-//! Finding the method for a path and verb, in an API of 10,000 routes. Accepted results are in
-//! `docs/internals/performance.md`.
+//! Finding the method for a path and verb, in an API of 10,000 routes.
 
 use divan::Bencher;
 use turnpike_model::rest::Verb;

@@ -1,5 +1,4 @@
-//! Validating bodies with a model, including parsing. Accepted results are in
-//! `docs/internals/performance.md`.
+//! Validating bodies with a model, including parsing.
 
 use divan::Bencher;
 use turnpike_mapping::schema::Schema;

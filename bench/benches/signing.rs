@@ -1,5 +1,4 @@
-//! Signing a call of an AWS service with a body of 1 KB. Accepted results are in
-//! `docs/internals/performance.md`.
+//! Signing a call of an AWS service with a body of 1 KB.
 
 use std::sync::Arc;
 use std::time::Duration;

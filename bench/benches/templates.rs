@@ -1,5 +1,4 @@
-//! Mapping templates: what a rendering takes, body read and all. Accepted results are in
-//! `docs/internals/performance.md`.
+//! Mapping templates: what a rendering takes, body read and all.
 
 use std::rc::Rc;
 

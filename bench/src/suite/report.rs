@@ -30,7 +30,7 @@ const GROWTH: &str = "The slope is the scaling exponent at the largest sizes: 0 
 /// Writes all files, in the place of those of an earlier run.
 pub(super) fn save(results: &Results, directory: &Path) -> anyhow::Result<()> {
     for (name, text) in [
-        // The page becomes part of the documentation, which lists only measurements.
+        // The page is for publishing, so it lists only measurements.
         ("results.md", page(results, &[])),
         ("results.json", format!("{:#}\n", document(results))),
         ("requests.svg", duel_chart(results)),
