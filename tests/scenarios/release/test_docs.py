@@ -124,8 +124,8 @@ def test_the_index_lists_every_page():
 
 def test_no_page_sends_its_reader_to_amazon():
     for page in PAGES:
-        text = page.read_text()
-        assert "turnpike env" in text or not re.search(r"(^ *|\$\()aws \w", text, re.M), page.name
+        unprepared = page.read_text().partition("turnpike env")[0]
+        assert not re.search(r"(^ *|\$\()aws \w", unprepared, re.M), page.name
 
 
 def test_the_readme_shows_how_to_set_up_and_test():
