@@ -1,8 +1,7 @@
 //! Writes the members' records to the log.
 //!
-//! Each node records its own start and its clean stop. The leader records what it sees of members
-//! whose release does not. Every write is conditional on the record that it replaces, so a late
-//! write cannot undo a newer one.
+//! Each node records its own start and its clean stop. Every write is conditional on the record that
+//! it replaces, so a late write cannot undo a newer one.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -11,10 +10,8 @@ use crate::clock::Clock;
 use crate::member_records::{MEMBER_RECORDS, MemberRecord, RecordStatus};
 use crate::node::Inner;
 use crate::raft::{Command, Outcome};
-use crate::release::ReleaseNumber;
-use crate::roster::{self, MemberState, Roster};
 use crate::transaction::{Condition, Transaction};
-use crate::{Index, NodeId, pace, proposal, settled};
+use crate::{Index, NodeId, pace, proposal, roster, settled};
 
 /// Interval between checks of the records.
 const INTERVAL: Duration = Duration::from_millis(500);
@@ -40,11 +37,6 @@ pub(crate) async fn run(inner: Weak<Inner>) {
             continue;
         }
         record_own(&inner).await;
-        let roster = roster::roster(&inner);
-        let leader = inner.leader().and_then(|(leader, _)| roster.get(leader));
-        if inner.leads() || leader.is_some_and(|it| it.release < ReleaseNumber::RECORDS_ITSELF) {
-            record_others(&inner, &roster).await;
-        }
         if inner.leads() {
             forget_former_members(&inner).await;
         }
@@ -61,7 +53,7 @@ pub(crate) async fn record_own(inner: &Arc<Inner>) -> bool {
     for _ in 0..MAX_ATTEMPTS {
         // Read first: a write of the start must conflict with a stop that is announced after this.
         let known = roster::known(inner, id);
-        let mut wanted = MemberRecord::of(inner.records.process);
+        let mut wanted = MemberRecord::of(inner.peers.releases.process);
         if let (RecordStatus::Started(run), Some(at)) =
             (wanted.status, inner.records.stopped_at.get())
         {
@@ -108,26 +100,6 @@ pub(crate) async fn announce_stop(inner: &Arc<Inner>) -> bool {
         settled::settled_elsewhere(inner, inner.applied(), TIMEOUT).await;
     }
     is_committed
-}
-
-/// Records the releases of the members that write no record.
-async fn record_others(inner: &Arc<Inner>, roster: &Roster) {
-    for member in roster.members().iter().filter(|member| member.id != inner.id()) {
-        let known = roster::known(inner, member.id);
-        let wanted = match known.latest() {
-            Some(record) if record.status == RecordStatus::Seen => record,
-            // The evidence for the estimate ends with the upgrade of the other members.
-            None if member.state != MemberState::Serving => {
-                MemberRecord { release: member.release, status: RecordStatus::Assumed }
-            }
-            Some(_) | None => continue,
-        };
-        if known.stored != Some(wanted)
-            && write(inner, member.id, known.revision, wanted).await == Written::Failed
-        {
-            return;
-        }
-    }
 }
 
 /// Deletes the records of removed members. Their IDs are never used again.

@@ -3,16 +3,10 @@
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use tokio::time::Instant;
-
-use crate::network::Introduction;
 use crate::node::{Inner, Progress};
 use crate::read::{self, ReadError};
 use crate::{announcements, tasks};
 
-/// Maximum wait for members before 0.4.0 to reach this node. They depend on DNS, and Kubernetes
-/// caches its records for up to 30 seconds.
-const MAX_DNS_DELAY: Duration = Duration::from_secs(45);
 /// Interval between checks of the other members.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -22,7 +16,6 @@ pub(crate) async fn wait(inner: Arc<Inner>) -> Result<bool, ReadError> {
     *inner.progress.lock() = Progress::Starting;
     let mut has_caught_up = attempt(&inner).await?;
     if has_caught_up {
-        wait_for_earlier_releases(&inner).await;
         announcements::record_start(&inner).await;
         // Commits have not waited for this node so far.
         *inner.progress.lock() = Progress::CaughtUp;
@@ -54,22 +47,6 @@ async fn attempt(inner: &Arc<Inner>) -> Result<bool, ReadError> {
         }
     }
     Ok(true)
-}
-
-/// A member that can't reach this node would take over its work, and fail to forward messages to it.
-async fn wait_for_earlier_releases(inner: &Inner) {
-    let (deadline, peers) = (Instant::now() + MAX_DNS_DELAY, &inner.peers);
-    let is_behind = |node| {
-        peers.liveness.responds(node)
-            && peers.liveness.since_call(node).is_none()
-            && peers.book.introduction(node) != Some(Introduction::Accepted)
-    };
-    while inner.probed_ids().into_iter().any(is_behind)
-        && Instant::now() < deadline
-        && !inner.is_stopped()
-    {
-        tokio::time::sleep(POLL_INTERVAL).await;
-    }
 }
 
 /// Catches up once a majority responds, for a node that has started without one.

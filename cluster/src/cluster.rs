@@ -2,7 +2,6 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
@@ -15,7 +14,6 @@ use crate::feed::Watch;
 use crate::health::{self, Health};
 use crate::leadership;
 use crate::leaving;
-use crate::level::RECORDED;
 use crate::membership::{self, MemberStatus, MembershipError};
 use crate::metrics::{self, Metrics};
 use crate::network::MembershipChange;
@@ -29,7 +27,6 @@ use crate::settled::{self, Settled};
 use crate::space;
 use crate::token::{JoinToken, JoinTokenError};
 use crate::transaction::{Committed, Condition, RESTORE_MARKER, TransactError, Transaction};
-use crate::upgrade;
 use crate::view::View;
 use crate::{Index, NodeId};
 
@@ -50,22 +47,14 @@ impl Cluster {
         self.inner.cluster_id()
     }
 
-    /// The release level that all members have, as far as this node knows. Forms of messages, log
-    /// entries and files that need a level wait for it. It follows the last node that is replaced
-    /// after a few seconds.
-    pub fn level(&self) -> u32 {
-        let recorded = self.inner.state.read().level();
-        // Until a level is in the log, a node may still go back.
-        recorded.max(self.inner.lowest_level.load(Ordering::Acquire).min(RECORDED - 1))
-    }
-
-    /// Records in the log that the application uses what only nodes of a release level, and of
-    /// later ones, can read: others can't take part from then on, and stop. Returns whether that is
-    /// recorded; it is not while a member has a lower level.
-    pub fn require_level(&self, level: u32) -> BoxFuture<'_, bool> {
-        let inner = Arc::clone(&self.inner);
-        let recorded = self.inner.run(async move { upgrade::require(&inner, level).await });
-        Box::pin(async { recorded.await.unwrap_or_default() })
+    /// The highest release level that this node's copy of the log records; 0 if there is none.
+    /// Messages, documents and files that only nodes of a level can read must wait for that level.
+    ///
+    /// A new cluster records its level at once. After an upgrade, the leader records the level within
+    /// seconds once all members are running with it. The level never falls, and nodes of a lower one
+    /// can't take part any more. This function may be called within [`Cluster::read`].
+    pub fn recorded_level(&self) -> u32 {
+        self.inner.recorded_level()
     }
 
     /// The address on which this node listens for other nodes.

@@ -8,7 +8,7 @@
 use std::sync::Weak;
 use std::time::Duration;
 
-use crate::level::SHARED_VALUES;
+use crate::level::{self, Level};
 use crate::node::Inner;
 use crate::pace;
 use crate::store::SNAPSHOT;
@@ -56,16 +56,18 @@ impl LogPolicy {
 
 /// Checks the log's size regularly.
 pub(crate) async fn run(inner: Weak<Inner>, policy: LogPolicy) {
-    let mut shared_before = None;
+    let mut stored_level = 0;
     while let Some(inner) = pace::turn(&inner, CHECK_INTERVAL).await {
         let (log, trigger) = (&inner.log, inner.raft().trigger());
         let (entries, bytes) = log.behind_snapshot();
-        // The next snapshot is smaller, and its format shows the level to `level_of_data`.
-        let shares = inner.state.read().level() >= SHARED_VALUES;
-        let begins_sharing = shared_before.replace(shares) == Some(false) && shares;
+        // Only the snapshot's format shows a recorded level to `level_of_data`.
+        let level = inner.recorded_level();
+        if stored_level < level {
+            stored_level = level_of_snapshot(&inner).unwrap_or_default();
+        }
         // These requests fail only once Raft has stopped. One for a snapshot is ignored while
         // another is being made.
-        if begins_sharing || policy.is_due(entries, bytes, inner.disk.size(SNAPSHOT)) {
+        if stored_level < level || policy.is_due(entries, bytes, inner.disk.size(SNAPSHOT)) {
             let _ = trigger.snapshot().await;
         }
         if let Some(last) = log.last_followed_by(policy.bounds.kept) {
@@ -75,6 +77,10 @@ pub(crate) async fn run(inner: Weak<Inner>, policy: LogPolicy) {
             inner.network.abandon_appends(last);
         }
     }
+}
+
+fn level_of_snapshot(inner: &Inner) -> Option<Level> {
+    level::level_of_file(inner.disk.open(SNAPSHOT).ok()??).ok()
 }
 
 #[cfg(test)]

@@ -86,15 +86,14 @@ pub struct Tuning {
     /// report that they have no data either. If several nodes may, exactly one does.
     pub may_bootstrap: bool,
     /// Selects by key the documents whose values stay on disk instead of in memory, where equal ones
-    /// are stored once. Use it for large values that are rarely read. When their copies grow beyond
-    /// 8 MiB, the cluster records release level 3, from which snapshots omit the copies too.
+    /// are stored once. Use it for large values that are rarely read.
     pub on_disk: Option<fn(&str) -> bool>,
     /// Whether the application calls [`Cluster::handlers_registered`](crate::Cluster::handlers_registered).
     /// Until then, a missing handler does not make other members take this node for an earlier release.
     pub awaits_handlers: bool,
-    /// Whether the node records its starts and [stops](crate::Cluster::announce_stop), and the
-    /// releases of members, in documents under `cluster/members/`. Messages and waits then skip the
-    /// members that are known to be down.
+    /// Whether the node records its release, its starts and its [stops](crate::Cluster::announce_stop),
+    /// in documents under `cluster/members/`. Messages and waits then skip the members that are known
+    /// to be down.
     pub keeps_member_records: bool,
 }
 

@@ -11,12 +11,11 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
-use openraft::raft::AppendEntriesRequest;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 use crate::NodeId;
-use crate::network::{Append, Heartbeat, PreVote, To};
+use crate::network::{Heartbeat, PreVote, To};
 use crate::node::{Inner, is_majority};
 use crate::pace;
 use crate::raft::{LogId, SeededRandom, Vote};
@@ -98,8 +97,7 @@ async fn wins_pre_vote(inner: &Inner) -> bool {
         let address = inner.address_of(node)?;
         let to = To::node(node, &address);
         let response = inner.network.peers.send(to, &PreVote(last), RESPONSE_TIMEOUT).await;
-        // A node before 0.3.0 decides in the election itself.
-        response.unwrap_or_else(|error| error.is_unknown_message()).then_some(node)
+        response.ok()?.then_some(node)
     };
     let mut responses: FuturesUnordered<_> = others.into_iter().map(ask).collect();
     while !is_majority(&configurations, &granted) {
@@ -157,11 +155,5 @@ pub(crate) async fn send_heartbeats(inner: Weak<Inner>) {
 async fn send_heartbeat(inner: Arc<Inner>, node: NodeId, vote: Vote) {
     let Some(address) = inner.address_of(node) else { return };
     let (peers, to) = (&inner.network.peers, To::node(node, &address));
-    let sent = peers.send(to, &Heartbeat(vote), RESPONSE_TIMEOUT).await;
-    if sent.is_err_and(|error| error.is_unknown_message()) {
-        // Every log matches an append that names no entry.
-        let entries = Vec::new();
-        let empty = AppendEntriesRequest { vote, prev_log_id: None, entries, leader_commit: None };
-        let _ = peers.send(to, &Append(empty), RESPONSE_TIMEOUT).await;
-    }
+    let _ = peers.send(to, &Heartbeat(vote), RESPONSE_TIMEOUT).await;
 }

@@ -47,14 +47,7 @@ pub(crate) async fn request_mark(
     timeout: Duration,
 ) -> Result<(), JoinError> {
     let request = MarkEphemeral(timeout);
-    match membership::ask_members(&inner.peers, members, &request, inner.timing.join).await {
-        Ok(_) => Ok(()),
-        Err(JoinError::Unreachable { source: Some(error), .. }) if error.is_unknown_message() => {
-            let why = "its release does not support ephemeral learners; upgrade the voters first";
-            Err(JoinError::Refused(why.to_owned()))
-        }
-        Err(error) => Err(error),
-    }
+    membership::ask_members(&inner.peers, members, &request, inner.timing.join).await.map(drop)
 }
 
 /// Marks a node as ephemeral, or removes its mark.

@@ -34,16 +34,22 @@ pub struct Health {
     /// If this node is its cluster's only voter: a node of another cluster with the same secret
     /// that expects a member at this address. This node may have lost that member's data.
     pub expected_by: Option<IpAddr>,
+    /// The members that this node refuses, because they are running a release before
+    /// [`ReleaseNumber::OLDEST_PEER`](crate::ReleaseNumber::OLDEST_PEER).
+    pub too_old: Vec<NodeId>,
 }
 
 pub(crate) fn health(inner: &Inner) -> Health {
     let of_leader = inner.leader().and_then(|(leader, _)| inner.report_of(leader)?.stalled);
     let live = inner.member_ids().into_iter().filter(|node| inner.is_live(*node));
     let (timeouts, progress) = (&inner.peers.timeouts, *inner.progress.lock());
+    let mut too_old = inner.peers.releases.too_old();
+    too_old.retain(|node| inner.address_of(*node).is_some());
     Health {
         is_behind: progress == Progress::Behind
             || progress == Progress::Alone && inner.has_leader(),
         expected_by: expected_by(inner),
+        too_old,
         has_majority: inner.has_leader(),
         stalled: stalled_here(inner).max(of_leader),
         is_transferring: timeouts.is_transferring(),

@@ -13,13 +13,13 @@ use std::path::Path;
 pub(crate) type Level = u32;
 
 /// Level of this release.
-pub const LEVEL: u32 = 3;
-/// Level of release e5a54ed, whose nodes don't know the question for it.
-pub(crate) const FIRST: Level = 1;
+pub const LEVEL: u32 = 4;
+/// Level of the oldest release that may share a cluster with this one.
+pub(crate) const OLDEST_PEER_LEVEL: Level = 3;
 /// Level from which snapshots and backups store equal values once.
 pub(crate) const SHARED_VALUES: Level = 3;
-/// Lowest level that is recorded in the log as soon as all members have it. A lower level is recorded
-/// only when the cluster needs it, so that nodes can be downgraded until then.
+/// Lowest level that is recorded in the log as soon as all members have it. From this level on, a
+/// backup has the recorded level as its format.
 pub(crate) const RECORDED: Level = 4;
 
 /// The release level that a data directory needs, as its files say; `None` if it holds no node.
@@ -27,16 +27,20 @@ pub(crate) const RECORDED: Level = 4;
 pub fn level_of_data(data: &Path) -> io::Result<Option<u32>> {
     let mut highest = None;
     for name in ["identity", "vote", "snapshot"] {
-        // Files of every format begin with four bytes of their own, and the level that reads them.
-        let mut head = [[0; 4]; 2];
-        let file = File::open(data.join(name));
-        match file.and_then(|mut file| file.read_exact(head.as_flattened_mut())) {
-            Ok(()) => highest = highest.max(Some(u32::from_le_bytes(head[1]))),
+        match File::open(data.join(name)).and_then(level_of_file) {
+            Ok(level) => highest = highest.max(Some(level)),
             Err(error) if error.kind() == ErrorKind::NotFound => {}
             Err(error) => return Err(error),
         }
     }
     Ok(highest)
+}
+
+/// Files of every format begin with four bytes of their own, and the level that reads them.
+pub(crate) fn level_of_file(mut file: impl Read) -> io::Result<Level> {
+    let mut head = [[0; 4]; 2];
+    file.read_exact(head.as_flattened_mut())?;
+    Ok(Level::from_le_bytes(head[1]))
 }
 
 /// Something was written by a later release than this one.

@@ -1,8 +1,8 @@
 //! The last known process of each member, from the member's record in the log and from the latest
 //! probe.
 //!
-//! A record is an ordinary document, so nodes of all releases replicate it. A probe can be newer than
-//! the record, because a node may start without a majority, or with a release that writes no records.
+//! A record is an ordinary document. A probe can be newer than the record, because a node may start
+//! without a majority.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -18,12 +18,8 @@ use crate::{Index, NodeId};
 /// Prefix of the members' records.
 pub(crate) const MEMBER_RECORDS: &str = "cluster/members/";
 
-/// This node's process, and the last known processes of the other members.
+/// The last known processes of the members.
 pub(crate) struct Records {
-    /// This node's release, and a random number that tells its processes apart.
-    pub(crate) process: MemberProcess,
-    /// The release that this node ran before it kept records of the members.
-    pub(crate) former_release: ReleaseNumber,
     /// See [`Tuning::keeps_member_records`](crate::Tuning).
     pub(crate) are_kept: bool,
     /// Locked after the node's state, if both are needed.
@@ -34,14 +30,8 @@ pub(crate) struct Records {
 
 impl Records {
     /// The records of a process that has just started.
-    pub(crate) fn new(are_kept: bool, former_release: ReleaseNumber) -> Self {
-        Self {
-            process: MemberProcess { release: ReleaseNumber::own(), run: Some(rand::random()) },
-            former_release,
-            are_kept,
-            known: Mutex::default(),
-            stopped_at: OnceLock::new(),
-        }
+    pub(crate) fn new(are_kept: bool) -> Self {
+        Self { are_kept, known: Mutex::default(), stopped_at: OnceLock::new() }
     }
 }
 
@@ -52,13 +42,9 @@ pub(crate) struct MemberRecord {
     pub(crate) status: RecordStatus,
 }
 
-/// The status in a record, which also implies the record's writer.
+/// The status in a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RecordStatus {
-    /// The member was already down when records began, so its release is an estimate.
-    Assumed,
-    /// Another node has probed the member, whose release writes no records.
-    Seen,
     /// The process with this number has started.
     Started(u128),
     /// The process with this number has stopped cleanly, at this time in seconds since 1970.
@@ -68,29 +54,27 @@ pub(crate) enum RecordStatus {
 impl MemberRecord {
     /// The record of a running process.
     pub(crate) fn of(MemberProcess { release, run }: MemberProcess) -> Self {
-        Self { release, status: run.map_or(RecordStatus::Seen, RecordStatus::Started) }
+        Self { release, status: RecordStatus::Started(run.unwrap_or_default()) }
     }
 
-    /// Reads the text that `Display` writes. Later releases may append words.
+    /// Reads the text that `Display` writes. Later releases may append words. A record with another
+    /// status is about no process, and counts as missing.
     fn parse(text: &str) -> Option<Self> {
         let mut words = text.split(' ');
         let release = ReleaseNumber::parse(words.next()?)?;
         let status = match words.next()? {
-            "seen" => RecordStatus::Seen,
             "started" => RecordStatus::Started(words.next()?.parse().ok()?),
             "stopped" => {
                 RecordStatus::Stopped(words.next()?.parse().ok()?, words.next()?.parse().ok()?)
             }
-            _ => RecordStatus::Assumed,
+            _ => return None,
         };
         Some(Self { release, status })
     }
 
     fn is_about(&self, process: MemberProcess) -> bool {
-        match self.status {
-            RecordStatus::Started(run) | RecordStatus::Stopped(run, _) => process.run == Some(run),
-            RecordStatus::Assumed | RecordStatus::Seen => false,
-        }
+        let (RecordStatus::Started(run) | RecordStatus::Stopped(run, _)) = self.status;
+        process.run == Some(run)
     }
 }
 
@@ -98,8 +82,6 @@ impl fmt::Display for MemberRecord {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let release = self.release;
         match self.status {
-            RecordStatus::Assumed => write!(f, "{release} assumed"),
-            RecordStatus::Seen => write!(f, "{release} seen"),
             RecordStatus::Started(run) => write!(f, "{release} started {run}"),
             RecordStatus::Stopped(run, at) => write!(f, "{release} stopped {run} {at}"),
         }
@@ -192,8 +174,6 @@ mod tests {
     #[test]
     fn records_keep_their_format() {
         for (text, status) in [
-            ("0.5.12 assumed", RecordStatus::Assumed),
-            ("0.5.12 seen", RecordStatus::Seen),
             ("0.5.12 started 7", RecordStatus::Started(7)),
             ("0.5.12 stopped 7 1798761600", RecordStatus::Stopped(7, 1_798_761_600)),
         ] {
@@ -202,17 +182,20 @@ mod tests {
             assert_eq!(MemberRecord::parse(text), Some(record));
             assert_eq!(MemberRecord::parse(&format!("{text} later")), Some(record));
         }
+        for text in ["0.4.0 assumed", "0.3.0 seen"] {
+            assert_eq!(MemberRecord::parse(text), None);
+        }
     }
 
     #[test]
     fn only_a_probe_of_another_process_since_the_record_overrides_it() {
-        let (new, old) = (ReleaseNumber(0, 5, 0), ReleaseNumber(0, 4, 0));
+        let (new, old) = (ReleaseNumber(0, 6, 0), ReleaseNumber(0, 5, 0));
         let stored = Some(MemberRecord { release: new, status: RecordStatus::Stopped(7, 1) });
         for (revision, run, release, expected) in [
-            (3, Some(7), new, "0.5.0 stopped 7 1"),
-            (3, Some(8), new, "0.5.0 started 8"),
-            (3, None, old, "0.4.0 seen"),
-            (2, Some(6), new, "0.5.0 stopped 7 1"),
+            (3, Some(7), new, "0.6.0 stopped 7 1"),
+            (3, Some(8), new, "0.6.0 started 8"),
+            (3, Some(9), old, "0.5.0 started 9"),
+            (2, Some(6), new, "0.6.0 stopped 7 1"),
         ] {
             let mut known = KnownMembers::default();
             known.members.insert(1, KnownMember { revision: 3, stored, probed: None });

@@ -12,8 +12,8 @@ use tokio::time::Instant;
 
 use crate::metrics::Role;
 use crate::network::{
-    ChangeMembership, Join, Joined, MembershipChange, Message, Peers, Ping, Refused, SendError,
-    Tell, To,
+    ChangeMembership, Join, Joined, MembershipChange, Message, Peers, Ping, Redeem, Refused,
+    SendError, Tell, To, TooOld,
 };
 use crate::node::Inner;
 use crate::proposal::{self, Failure};
@@ -195,9 +195,8 @@ pub(crate) async fn request_change(
     }
 }
 
-/// Finds out why a change was not made in time. The leader's answer does not tell: it has to be one
-/// that nodes of earlier releases can read, and they only know [`Refused::NotLeader`] for
-/// everything that may pass.
+/// Finds out why a change was not made in time. The leader's answer does not tell: it is
+/// [`Refused::NotLeader`] for everything that may pass.
 async fn explain(inner: &Arc<Inner>, change: &MembershipChange) -> MembershipError {
     if inner.is_stopped() {
         return MembershipError::stopped();
@@ -438,8 +437,8 @@ pub(crate) async fn admit(
             write(inner, ChangeMembers::SetNodes([(*node, member)].into())).await?;
         }
         None => {
-            replacement::check_secret(inner, *node, address).await?;
             upgrade::check_new(inner, *node, address).await?;
+            replacement::check_secret(inner, *node, address).await?;
             for replaced in replacement::learners_replaced_by(inner, *node, address).await? {
                 remove(inner, replaced).await?;
             }
@@ -468,21 +467,26 @@ pub(crate) async fn ask_members<R, M: Message<Reply = Result<R, Refused>>>(
     let mut last: Option<SendError> = None;
     let (mut tries, mut met) = (0_u32, false);
     while Instant::now() < deadline {
-        let mut foreign = None;
+        let mut mismatch = None;
         met = false;
         for address in addresses {
-            match peers.send(To::any(address), message, CHANGE_TIMEOUT).await {
+            match ask_member(peers, address, message).await {
                 Ok(Ok(given)) => return Ok((given, address.clone())),
                 Ok(Err(Refused::Final(why))) => return Err(JoinError::Refused(why)),
                 Ok(Err(Refused::NotLeader | Refused::NotMember(_))) => met = true,
-                Err(error) if error.is_foreign() => foreign = Some((address.clone(), error)),
+                Err(source) if source.is_foreign() => {
+                    mismatch = Some(JoinError::Foreign { address: address.clone(), source });
+                }
+                Err(error) if error.is_too_old() => {
+                    mismatch = Some(JoinError::TooOld(address.clone()));
+                }
                 Err(error) => last = Some(error),
             }
         }
         // Waiting does not change it. If another address belongs to a member of the cluster, this
         // one does not matter.
-        if let Some((address, source)) = foreign.filter(|_| !met) {
-            return Err(JoinError::Foreign { address, source });
+        if let Some(error) = mismatch.filter(|_| !met) {
+            return Err(error);
         }
         if tries.is_multiple_of(20) {
             let cause = match &last {
@@ -505,6 +509,18 @@ pub(crate) async fn ask_members<R, M: Message<Reply = Result<R, Refused>>>(
     Err(JoinError::Unreachable { addresses: addresses.join(","), within, source: last })
 }
 
+async fn ask_member<M: Message>(
+    peers: &Peers,
+    address: &str,
+    message: &M,
+) -> Result<M::Reply, SendError> {
+    // The holder of a join token may send nothing else. Its next request checks the release.
+    if M::NAME != Redeem::NAME {
+        peers.check_release(To::any(address), CHANGE_TIMEOUT).await?;
+    }
+    peers.send(To::any(address), message, CHANGE_TIMEOUT).await
+}
+
 /// Joining failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum JoinError {
@@ -512,6 +528,8 @@ pub(crate) enum JoinError {
     Refused(String),
     #[error("{0}")]
     Token(String),
+    #[error("the member at {0} is too old: {TooOld}")]
+    TooOld(String),
     #[error(
         "the peer at {address} does not match this node's cluster secret or join token; check the \
          address, and use the secret or a join token of the cluster that you want to join"

@@ -7,7 +7,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::future::Future;
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -94,9 +94,6 @@ pub(crate) struct Inner {
     pub(crate) records: Records,
     /// This node's release level.
     pub(crate) level: Level,
-    /// The lowest release level among the members. It starts at the first level, because a member that
-    /// has not answered may have any.
-    pub(crate) lowest_level: AtomicU32,
     pub(crate) log: LogStore,
     /// Term and index of the last log entry, if this node was the leader when it stopped.
     pub(crate) led_until: Option<(u64, Index)>,
@@ -164,8 +161,6 @@ impl Drop for Waiting<'_> {
 pub(crate) enum Probed {
     /// The member's report, and the time of its arrival.
     Reported(Instant, Report),
-    /// The member runs a release before 0.3.0, which sends no reports.
-    Legacy,
     /// The member has stopped responding, and that was logged.
     Absent,
 }
@@ -324,20 +319,10 @@ impl Inner {
         }
     }
 
-    /// Whether this node is a monitor, or has to act as one because a monitor sends no reports.
-    pub(crate) fn probes_all(&self) -> bool {
-        let (id, monitors) = (self.id(), self.monitors());
-        let probed = self.probed.lock();
-        // A joining node knows no members yet.
-        monitors.is_empty()
-            || monitors
-                .iter()
-                .any(|node| *node == id || matches!(probed.get(node), Some(Probed::Legacy)))
-    }
-
     /// The other members that this node probes.
     pub(crate) fn probed_ids(&self) -> Vec<NodeId> {
-        let (id, monitors, probes_all) = (self.id(), self.monitors(), self.probes_all());
+        let (id, monitors) = (self.id(), self.monitors());
+        let probes_all = monitors.contains(&id);
         let is_disputed = |node| self.peers.liveness.is_disputed(node, self.recently());
         let mut members = self.member_ids();
         members.retain(|it| *it != id && (probes_all || monitors.contains(it) || is_disputed(*it)));
@@ -351,7 +336,7 @@ impl Inner {
             Probed::Reported(arrived, report) => {
                 (arrived.elapsed() < recent).then(|| report.clone())
             }
-            Probed::Legacy | Probed::Absent => None,
+            Probed::Absent => None,
         }
     }
 
@@ -421,7 +406,7 @@ impl Inner {
         if let Some(report) = self.report_of(leader) {
             return report.reaches_majority;
         }
-        // The leader is this node, sends no reports, or has not responded to a probe yet.
+        // The leader is this node, or has not responded to a probe yet.
         let responds = leader == self.id() || self.is_live(leader);
         responds && self.reaches_majority(self.timing.liveness)
     }
@@ -438,6 +423,10 @@ impl Inner {
 
     pub(crate) fn applied(&self) -> Index {
         self.state.read().applied()
+    }
+
+    pub(crate) fn recorded_level(&self) -> Level {
+        self.position.read().level
     }
 
     pub(crate) async fn wait_applied(&self, index: Index, deadline: Deadline<'_>) -> bool {

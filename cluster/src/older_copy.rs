@@ -4,9 +4,8 @@
 //!
 //! Before a node votes or acknowledges anything it asks the other members what it has acknowledged
 //! to the leader. The leader knows that for its own term. A node that has forgotten it does not
-//! start. Nobody waits for members that don't answer, or are of a release that doesn't know the
-//! question. So an older copy is not noticed when there is no leader, or when another one was
-//! elected since the node stopped.
+//! start. Nobody waits for members that don't answer. So an older copy is not noticed when there is
+//! no leader, or when another one was elected since the node stopped.
 
 use std::io;
 use std::path::Path;

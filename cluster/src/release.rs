@@ -9,10 +9,8 @@ use serde::{Deserialize, Serialize};
 pub struct ReleaseNumber(pub u32, pub u32, pub u32);
 
 impl ReleaseNumber {
-    /// The last release whose nodes keep no records of the members.
-    pub(crate) const PRECEDES_RECORDS: Self = Self(0, 4, 0);
-    /// The first release whose nodes report their release, and record their starts and stops.
-    pub(crate) const RECORDS_ITSELF: Self = Self(0, 5, 0);
+    /// The oldest release that may share a cluster with this one.
+    pub const OLDEST_PEER: Self = Self(0, 5, 0);
 
     /// The release of this crate.
     pub fn own() -> Self {

@@ -79,13 +79,6 @@ pub(crate) async fn check_secret(
              node the same secrets as the members",
             record.current
         ))),
-        Err(error) if error.is_unknown_message() && !record.retired.is_empty() => {
-            Err(Refused::Final(
-                "the cluster secret was rotated, which this node's release does not support; \
-                 upgrade the node"
-                    .to_owned(),
-            ))
-        }
         // A node that does not respond checks its secrets itself when it has caught up.
         Ok(_) | Err(_) => Ok(()),
     }

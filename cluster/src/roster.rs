@@ -74,8 +74,8 @@ pub struct RosterEntry {
     pub state: MemberState,
     /// The release that the member runs, or ran last.
     pub release: ReleaseNumber,
-    /// Whether `release` is an estimate, because no node that keeps records has reached the member.
-    /// The estimate is the oldest release that the cluster is known to have run meanwhile.
+    /// Whether the member has neither a record nor responded to a probe. `release` is then the
+    /// oldest one with which the member could take part.
     pub is_release_assumed: bool,
 }
 
@@ -144,28 +144,17 @@ pub(crate) fn roster(inner: &Inner) -> Roster {
     let voters = inner.voters();
     let entry = |id| {
         let record = inner.records.known.lock().get(id).latest();
-        let release = match record {
-            _ if id == inner.id() => Some(inner.records.process.release),
-            Some(record) => Some(record.release),
-            None => None,
-        };
-        let is_assumed = record.is_none_or(|record| record.status == RecordStatus::Assumed);
-        let entry = RosterEntry {
+        let recorded = record.map(|record| record.release);
+        let release = if id == inner.id() { Some(ReleaseNumber::own()) } else { recorded };
+        RosterEntry {
             id,
             is_voter: voters.contains(&id),
             state: copied_state(inner, id),
-            release: release.unwrap_or(inner.records.former_release),
-            is_release_assumed: is_assumed && id != inner.id(),
-        };
-        (entry, release.is_some())
+            release: release.unwrap_or(ReleaseNumber::OLDEST_PEER),
+            is_release_assumed: release.is_none(),
+        }
     };
-    let entries: Vec<_> = inner.member_ids().into_iter().map(entry).collect();
-    let releases = entries.iter().map(|(entry, _)| entry.release);
-    let oldest = releases.fold(inner.records.former_release, ReleaseNumber::min);
-    let with_estimate = |(entry, has_record): (RosterEntry, bool)| {
-        if has_record { entry } else { RosterEntry { release: oldest, ..entry } }
-    };
-    Roster(entries.into_iter().map(with_estimate).collect())
+    Roster(inner.member_ids().into_iter().map(entry).collect())
 }
 
 /// A member's record and latest probe, as of this node's last commit.

@@ -43,8 +43,6 @@ pub struct SecretState {
 pub enum HeldSecrets {
     /// Their IDs.
     Ids(Vec<String>),
-    /// The member runs a release that cannot rotate the secret.
-    Unsupported,
     /// The member did not respond.
     Unknown,
 }
@@ -120,7 +118,6 @@ impl Cluster {
             let responses = self.ask(up).await.into_iter();
             let held = responses.map(|(node, response)| match response {
                 Ok(ids) => (node, HeldSecrets::Ids(ids.held)),
-                Err(error) if error.is_unknown_message() => (node, HeldSecrets::Unsupported),
                 Err(_) => (node, HeldSecrets::Unknown),
             });
             let down = down.into_iter().map(|node| (node, HeldSecrets::Unknown));

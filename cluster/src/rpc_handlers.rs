@@ -8,10 +8,10 @@ use openraft::error::{Fatal, RaftError};
 use crate::NodeId;
 use crate::clock::Clock;
 use crate::network::{
-    Allot, Append, AskAcknowledged, AskLevel, AskMajority, AskPiece, AskRoom, AskRun, AskSecrets,
-    AskStanding, ChangeMembership, Elect, HaveBlob, Heartbeat, Here, InstallSnapshot, Join, LetGo,
-    MarkEphemeral, Message, Observe, Ping, PreVote, Probe, ProbeProcess, Propose, Proposed,
-    ReadIndex, Redeem, Refused, RequestVote, Settle, Tell, Told,
+    Allot, Append, AskAcknowledged, AskLevel, AskPiece, AskRoom, AskRun, AskSecrets, AskStanding,
+    ChangeMembership, Elect, HaveBlob, Heartbeat, Here, InstallSnapshot, Join, LetGo,
+    MarkEphemeral, Message, Observe, Ping, PreVote, ProbeProcess, Propose, Proposed, ReadIndex,
+    Redeem, Refused, RequestVote, Settle, Tell, Told,
 };
 use crate::node::Inner;
 use crate::{
@@ -100,9 +100,6 @@ fn log(inner: &Arc<Inner>) {
         read::read_index_for(&inner, from, vote).await
     });
     on(inner, Default::default, |inner, _, Observe()| async move { read::observe(&inner).await });
-    on(inner, Default::default, |inner, _, AskMajority()| async move {
-        inner.leads() && inner.has_leader()
-    });
     on(inner, Default::default, |inner, _, Settle((index, millis))| async move {
         settled::confirm(&inner, index, Duration::from_millis(millis)).await
     });
@@ -112,11 +109,11 @@ fn log(inner: &Arc<Inner>) {
 
 /// Admission, membership changes, release levels, and whether a member is live.
 fn members(inner: &Arc<Inner>) {
-    on(inner, Default::default, |inner, from, Ping()| async move { probes::heard(&inner, from) });
-    on(inner, Default::default, |inner, from, Probe()| async move {
-        probes::heard(&inner, from);
-        Some(probes::report(&inner))
-    });
+    on(
+        inner,
+        Default::default,
+        |inner, from, Ping()| async move { inner.peers.liveness.heard(from) },
+    );
     on(inner, Default::default, |inner, from, ProbeProcess(process)| async move {
         Some(probes::respond(&inner, from, process))
     });

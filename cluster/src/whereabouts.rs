@@ -12,12 +12,8 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use crate::disk::Disk;
-use crate::network::{
-    Addresses, AskRun, Here, Introduction, Location, To, Whereabouts, is_host_name, reachable,
-};
+use crate::network::{Addresses, AskRun, Here, Location, To, Whereabouts, is_host_name, reachable};
 use crate::node::Inner;
-use crate::release::ReleaseNumber;
 use crate::tasks;
 use crate::{NodeId, disk, pace};
 
@@ -60,15 +56,6 @@ pub(crate) async fn run(inner: Weak<Inner>, seeds: Vec<String>) {
     }
 }
 
-/// The oldest release from which a member with this disk may have been upgraded. Release 0.4.0
-/// introduced the file of addresses, and the data does not tell the earlier releases apart.
-pub(crate) fn former_release(disk: &dyn Disk, was_member: bool) -> ReleaseNumber {
-    match disk.open(FILE) {
-        Ok(None) if was_member => ReleaseNumber(0, 1, 0),
-        Ok(_) | Err(_) => ReleaseNumber::PRECEDES_RECORDS,
-    }
-}
-
 async fn store(inner: &Inner, addresses: Addresses) {
     let target = Arc::clone(&inner.disk);
     let written = disk::work(&*inner.disk, move || disk::write(&*target, FILE, &addresses)).await;
@@ -100,7 +87,7 @@ fn announce(inner: &Arc<Inner>, seeds: &[String], round: usize) {
     let (responding, missing): (Vec<_>, Vec<_>) =
         inner.probed_ids().into_iter().partition(|node| liveness.responds(*node));
     let is_unaware = |node: &NodeId| {
-        book.introduction(*node).is_none()
+        !book.is_introduced(*node)
             || liveness.since_call(*node).is_none_or(|since| since > recently)
     };
     let mut members: BTreeSet<_> = responding.iter().copied().filter(is_unaware).collect();
@@ -139,20 +126,17 @@ async fn announce_at(
 ) {
     let to = node.map_or(To::any(&address), |node| To::node(node, &address));
     let (book, own) = (&inner.peers.book, inner.location.lock().clone());
-    match (inner.peers.send(to, &Here((own, missing)), TIMEOUT).await, node) {
-        (Ok(Some(Whereabouts { node, location, others })), _) if node != inner.id() => {
-            book.set_introduction(node, Introduction::Accepted);
-            for (other, hints) in others {
-                if other != inner.id() && !inner.peers.liveness.responds(other) {
-                    book.add_hints(other, hints);
-                }
+    let response = inner.peers.send(to, &Here((own, missing)), TIMEOUT).await;
+    if let Ok(Some(Whereabouts { node, location, others })) = response
+        && node != inner.id()
+    {
+        book.set_introduced(node);
+        for (other, hints) in others {
+            if other != inner.id() && !inner.peers.liveness.responds(other) {
+                book.add_hints(other, hints);
             }
-            locate(&inner, node, &location).await;
         }
-        (Err(error), Some(node)) if error.is_unknown_message() => {
-            book.set_introduction(node, Introduction::Unsupported);
-        }
-        _ => {}
+        locate(&inner, node, &location).await;
     }
 }
 

@@ -28,18 +28,9 @@ use turnpike_model::text::error_chain;
 /// Maximum size of a backup that is restored, in bytes. Documents have a lower limit of their own;
 /// the rest are packages of functions, which need only the disk.
 const MAX_BACKUP: u64 = 1024 * 1024 * 1024 * 1024;
-/// The latest format for a client that states none. The CLI before 0.4.0 rejects later ones.
-const DEFAULT_FORMAT: u32 = 2;
 
 /// Answers with a backup.
-pub(super) async fn send(shared: &Shared, call: &Call) -> Result<HttpResponse, Error> {
-    let format = call.parameter("maxFormat").map_or(Some(DEFAULT_FORMAT), |it| it.parse().ok());
-    let format = format.filter(|format| *format >= DEFAULT_FORMAT).ok_or_else(|| {
-        Error::bad_request(format!(
-            "Invalid maxFormat: expected a number of at least {DEFAULT_FORMAT}. Pass the latest \
-             backup format that your client reads, or omit the parameter."
-        ))
-    })?;
+pub(super) async fn send(shared: &Shared) -> Result<HttpResponse, Error> {
     let made = u64::try_from(shared.clock.seconds()).unwrap_or_default();
     let usage = shared.control.catalog.usage_for_backup(shared.clock.seconds()).await;
     // An unreadable document must not prevent a backup.
@@ -47,7 +38,7 @@ pub(super) async fn send(shared: &Shared, call: &Call) -> Result<HttpResponse, E
         Ok((usage, gaps)) => (usage, gaps.warning()),
         Err(error) => (Vec::new(), Some(format!("{INCOMPLETE}. Collecting it failed: {error}."))),
     };
-    let backup = shared.cluster.backup_with(made, format, usage).await.map_err(|error| match error {
+    let backup = shared.cluster.backup_with(made, usage).await.map_err(|error| match error {
         BackupError::Read(_) => Error::unavailable(error_chain(&error)),
         BackupError::Restoring => Error::conflict(error.to_string()),
         BackupError::Blob(BlobError::Unknown(id)) => Error::unavailable(format!(
@@ -230,9 +221,10 @@ fn refused(error: RestoreError) -> Error {
     let told = error_chain(&error);
     match error {
         RestoreError::Backup(_) | RestoreError::TooLarge(_) => Error::bad_request(told),
-        RestoreError::NotEmpty { .. } | RestoreError::Overtaken | RestoreError::Replaced => {
-            Error::conflict(told)
-        }
+        RestoreError::Level(_)
+        | RestoreError::NotEmpty { .. }
+        | RestoreError::Overtaken
+        | RestoreError::Replaced => Error::conflict(told),
         RestoreError::NoSpace(_) | RestoreError::Read(_) | RestoreError::CutShort(_) => {
             Error::unavailable(told)
         }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use turnpike_cluster::{Cluster, Message, SendError};
+use turnpike_cluster::{Cluster, Message};
 
 use turnpike_control::wire::{Answer, Error};
 use turnpike_observe::failures::{Failure, MAX_PER_STAGE, RecentFailures};
@@ -49,33 +49,18 @@ impl Query {
     }
 
     /// Returns the matching failures of another node.
-    pub(super) async fn send(self, cluster: &Cluster, node: u64) -> Result<Vec<Failure>, Gap> {
-        let json = cluster.send(node, self, RESPONSE_TIMEOUT).await.map_err(Gap::of)?;
-        serde_json::from_str(&json).map_err(|_| Gap::Unsupported)
+    pub(super) async fn send(
+        self,
+        cluster: &Cluster,
+        node: u64,
+    ) -> Result<Vec<Failure>, NoResponse> {
+        let json = cluster.send(node, self, RESPONSE_TIMEOUT).await.map_err(|_| NoResponse)?;
+        serde_json::from_str(&json).map_err(|_| NoResponse)
     }
 }
 
-/// Why a node's failures are missing.
-#[derive(Clone, Copy, PartialEq)]
-pub(super) enum Gap {
-    /// The node did not respond.
-    Unreachable,
-    /// The node does not know the message: it runs an earlier release, or is starting.
-    Unsupported,
-}
-
-impl Gap {
-    fn of(error: SendError) -> Self {
-        if matches!(error, SendError::Failed(_)) { Self::Unsupported } else { Self::Unreachable }
-    }
-}
-
-/// The sorted IDs of the nodes with one kind of gap.
-pub(super) fn nodes_with(gaps: &[(u64, Gap)], wanted: Gap) -> Vec<u64> {
-    let mut nodes: Vec<_> = gaps.iter().filter(|it| it.1 == wanted).map(|it| it.0).collect();
-    nodes.sort_unstable();
-    nodes
-}
+/// A node gave no valid response.
+pub(super) struct NoResponse;
 
 /// Serves this node's failures to other nodes, and starts their periodic maintenance.
 pub(super) fn serve(cluster: &Cluster, explain: &Explain, directory: Directory) {
@@ -116,18 +101,14 @@ pub(super) async fn list(
     let query = &Query::Stage { api: api.to_owned(), stage: stage.to_owned(), statuses, limit };
     let replies = cluster.ask_all(query, RESPONSE_TIMEOUT).await;
     let replies = replies.read(|json| serde_json::from_str::<Vec<Failure>>(&json).ok());
-    let gaps: Vec<_> = replies.gaps.into_iter().map(|(node, why)| (node, Gap::of(why))).collect();
+    let unreachable = replies.silent();
     let mut failures = Vec::new();
     for (node, found) in replies.found {
         failures.extend(found.into_iter().map(|failure| Listed { node, failure }));
     }
     failures.sort_by_key(|it| u64::MAX - it.failure.arrived);
     failures.truncate(limit);
-    let body = json!({
-        "failures": failures,
-        "unreachableNodes": nodes_with(&gaps, Gap::Unreachable),
-        "unsupportedNodes": nodes_with(&gaps, Gap::Unsupported),
-    });
+    let body = json!({"failures": failures, "unreachableNodes": unreachable});
     Ok(Answer::json(200, body))
 }
 

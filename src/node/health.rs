@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use actix_web::HttpResponse;
 use serde_json::{Value, json};
-use turnpike_cluster::{Cluster, Health, MemberStatus, NodeId, Roster};
+use turnpike_cluster::{Cluster, Health, MemberStatus, NodeId, ReleaseNumber, Roster};
 
 use super::reports::Report;
 
@@ -76,7 +76,11 @@ fn problems(health: &Health) -> Vec<String> {
     let expected = health.expected_by.map(|caller| {
         format!("another cluster's node at {caller} expects a member at this node's address")
     });
-    [no_majority, stalled, behind, expected].into_iter().flatten().collect()
+    let too_old = health.too_old.iter().map(|node| {
+        let oldest = ReleaseNumber::OLDEST_PEER;
+        format!("node {node} runs a release before {oldest}, and is refused until it is upgraded")
+    });
+    [no_majority, stalled, behind, expected].into_iter().flatten().chain(too_old).collect()
 }
 
 /// Milliseconds, with one decimal.

@@ -67,7 +67,7 @@ struct Listeners {
 #[derive(Default)]
 struct Known {
     reports: BTreeMap<NodeId, Report>,
-    /// Members without a report, such as nodes of 0.2.0, are assumed to listen as this node does.
+    /// Members without a report are assumed to listen as this node does.
     assumed: BTreeMap<NodeId, Report>,
 }
 

@@ -12,7 +12,7 @@ use turnpike_observe::process;
 /// Timeout for a member's report.
 const TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Asks a member for its [`Report`]. Nodes before 0.4.0 do not know this message.
+/// Asks a member for its [`Report`].
 #[derive(Serialize, Deserialize)]
 struct AskReport;
 
@@ -67,8 +67,7 @@ impl Reporter {
         }
     }
 
-    /// A report for each member. Of a member that is down, or has a release before 0.4.0, only the
-    /// release is known.
+    /// A report for each member. Of a member that is down, only the release is known.
     pub(super) async fn all(&self, cluster: &Cluster) -> BTreeMap<NodeId, Report> {
         let others = cluster.other_ids();
         let (replies, ()) = tokio::join!(

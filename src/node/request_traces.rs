@@ -1,6 +1,8 @@
 //! Traces of requests across the cluster: any node finds the trace of a request, whichever node it
 //! ran on.
 
+use std::collections::BTreeSet;
+
 use actix_web::http::StatusCode;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
@@ -8,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use turnpike_cluster::{Cluster, Message};
 
-use super::failures::{self, Gap, Query, RESPONSE_TIMEOUT, nodes_with};
+use super::failures::{self, NoResponse, Query, RESPONSE_TIMEOUT};
 use turnpike_control::wire::{Answer, Error};
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_observe::clock::Clock;
@@ -80,32 +82,38 @@ pub(super) async fn find(
         .filter(|node| *node != cluster.id())
         .map(|node| ask(node).map(move |reply| (node, reply)))
         .collect();
-    let mut gaps = Vec::new();
+    let mut silent = BTreeSet::new();
     while let Some((node, reply)) = replies.next().await {
         match reply {
             Ok(Some(found)) => return Ok(Answer::json(200, found)),
             Ok(None) => {}
-            Err(gap) => gaps.push((node, gap)),
+            Err(NoResponse) => {
+                silent.insert(node);
+            }
         }
     }
-    Err(not_found(id, &gaps))
+    Err(not_found(id, &silent))
 }
 
-async fn trace_of(cluster: &Cluster, node: u64, id: &str) -> Result<Option<RequestTrace>, Gap> {
+async fn trace_of(
+    cluster: &Cluster,
+    node: u64,
+    id: &str,
+) -> Result<Option<RequestTrace>, NoResponse> {
     let reply = cluster.send(node, AskTrace(id.to_owned()), RESPONSE_TIMEOUT).await;
-    let json = reply.map_err(|_| Gap::Unreachable)?;
-    json.map(|json| serde_json::from_str(&json).map_err(|_| Gap::Unsupported)).transpose()
+    let json = reply.map_err(|_| NoResponse)?;
+    json.map(|json| serde_json::from_str(&json).map_err(|_| NoResponse)).transpose()
 }
 
-fn not_found(id: &str, gaps: &[(u64, Gap)]) -> Error {
-    let note = |gap, what| {
-        let nodes: Vec<_> = nodes_with(gaps, gap).iter().map(u64::to_string).collect();
-        if nodes.is_empty() { String::new() } else { format!(" ({what}: {})", nodes.join(", ")) }
+fn not_found(id: &str, silent: &BTreeSet<u64>) -> Error {
+    let nodes: Vec<_> = silent.iter().map(u64::to_string).collect();
+    let silent = if nodes.is_empty() {
+        String::new()
+    } else {
+        format!(" (nodes that did not respond: {})", nodes.join(", "))
     };
-    let silent = note(Gap::Unreachable, "nodes that did not respond");
-    let older = note(Gap::Unsupported, "nodes whose release does not record failures");
     Error::not_found(format!(
-        "No node has a trace of request {id}{silent}{older}. Each node keeps the recent failures \
+        "No node has a trace of request {id}{silent}. Each node keeps the recent failures \
          of each stage until it restarts; reading them requires turnpike:GetRequestTrace on \
          /failures/API/STAGE. A successful request is traced only if its method has data tracing \
          enabled or it carries the header from `turnpike explain --allow`."

@@ -12,8 +12,10 @@
 //! end                  a frame
 //! ```
 //! Blobs come first because they are kept again before a document that needs them is restored. A
-//! backup without blobs has format 1, which the first release reads as well. Shared values come
-//! early for the same reason, and need format 3.
+//! backup without blobs has format 1. Shared values come early for the same reason, and need format 3.
+//!
+//! From release level 4 on, the format is the level that the cluster has recorded, whichever parts
+//! the backup has. Earlier releases would misread its documents, and the format makes them reject it.
 //!
 //! Members, their ids and remembered proposals belong to one cluster and are left out. Restored
 //! documents have new revisions.
@@ -32,6 +34,7 @@ use crate::blob_store::BlobId;
 use crate::documents::KeyedDocument;
 pub use crate::frames::FrameError;
 use crate::frames::{Shared, Stored};
+use crate::level::LEVEL;
 pub use read::{inspect, verify};
 pub use restore::{IsOwn, RestoreError, Restored, Restoring};
 pub use scratch::Scratch;
@@ -45,7 +48,7 @@ const WITH_BLOBS: u32 = 2;
 /// Format of a backup with shared values. It may have blobs too.
 const WITH_SHARED: u32 = 3;
 /// The latest format that this release reads.
-pub const MAX_FORMAT: u32 = WITH_SHARED;
+pub const MAX_FORMAT: u32 = LEVEL;
 
 /// Describes a backup.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -90,6 +93,8 @@ impl Part {
 /// The result of reading a backup to its end and finding it intact.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Summary {
+    /// The format of the file.
+    pub format: u32,
     /// The backup's header.
     pub header: Header,
     /// Size of all keys and values, in bytes.
@@ -98,8 +103,7 @@ pub struct Summary {
     pub blobs: u64,
     /// Size of all blobs, in bytes.
     pub blob_bytes: u64,
-    /// The number of blobs that documents register and that are not in the file: the first release
-    /// left them out.
+    /// The number of blobs that documents register and that are not in the file. Format 1 has none.
     pub absent_blobs: u64,
     /// Size of the file, in bytes.
     pub bytes: u64,

@@ -18,7 +18,7 @@ pub fn verify(backup: impl Read) -> Result<Summary, Error> {
     inspect(backup, |_, _| {})
 }
 
-/// Verifies a backup, and calls `visit` with the key and value of each document. In format 3, the
+/// Verifies a backup, and calls `visit` with the key and value of each document. From format 3 on, the
 /// documents that share a value come first. All others are in the order of their keys.
 pub fn inspect(backup: impl Read, mut visit: impl FnMut(&str, &[u8])) -> Result<Summary, Error> {
     let mut reader = Reader::open(backup)?;
@@ -31,7 +31,6 @@ pub fn inspect(backup: impl Read, mut visit: impl FnMut(&str, &[u8])) -> Result<
 /// Reads a backup frame by frame.
 pub(super) struct Reader<R> {
     frames: Frames<BufReader<R>>,
-    format: u32,
     has_shared: bool,
     /// The blob whose bytes come next.
     open: Option<Open>,
@@ -67,7 +66,6 @@ impl<R: Read> Reader<R> {
         let bytes = frames.at();
         Ok(Self {
             frames,
-            format,
             has_shared: false,
             open: None,
             unregistered: VecDeque::new(),
@@ -76,6 +74,7 @@ impl<R: Read> Reader<R> {
             documents: 0,
             ended: false,
             summary: Summary {
+                format,
                 header,
                 content: 0,
                 blobs: 0,
@@ -88,7 +87,7 @@ impl<R: Read> Reader<R> {
 
     /// Whether the file has the blobs that its documents register.
     pub(super) fn has_blobs(&self) -> bool {
-        self.format >= WITH_BLOBS
+        self.summary.format >= WITH_BLOBS
     }
 
     /// The documents of the next frame that has some; `None` after the end frame.
@@ -116,7 +115,7 @@ impl<R: Read> Reader<R> {
             Part::Documents(documents) => self.check_documents(start, documents)?,
             Part::Shared(shared) => self.check_shared(start, shared)?,
             // The format's number has no checksum, so the parts must agree with it.
-            Part::End if self.format == WITH_SHARED && !self.has_shared => {
+            Part::End if self.summary.format == WITH_SHARED && !self.has_shared => {
                 return Err(FrameError::Content(start).into());
             }
             Part::End => self.check_end()?,
@@ -159,7 +158,7 @@ impl<R: Read> Reader<R> {
         start: u64,
         Shared { value, documents }: &Shared,
     ) -> Result<(), Error> {
-        let is_valid = self.format >= WITH_SHARED
+        let is_valid = self.summary.format >= WITH_SHARED
             && self.last_key.is_none()
             && (2..=MAX_EQUALS).contains(&documents.len())
             && documents.is_sorted_by(|(one, _), (next, _)| one < next)
@@ -301,8 +300,15 @@ mod tests {
         let (header, bytes) = backup();
         let content = 5 * (200_000 + "document/0".len() as u64);
         let (blobs, blob_bytes, absent_blobs) = (0, 0, 0);
-        let expected =
-            Summary { header, content, blobs, blob_bytes, absent_blobs, bytes: bytes.len() as u64 };
+        let expected = Summary {
+            format: DOCUMENTS_ONLY,
+            header,
+            content,
+            blobs,
+            blob_bytes,
+            absent_blobs,
+            bytes: bytes.len() as u64,
+        };
         assert_eq!(verify(&bytes[..]).expect("whole"), expected);
         let mut reader = Reader::open(&bytes[..]).expect("whole");
         let mut found = Vec::new();
@@ -400,7 +406,7 @@ mod tests {
         let with =
             |head: &[u8]| verify(&[head, &bytes[head.len()..]].concat()[..]).expect_err("refused");
         assert!(matches!(with(b"TPSN"), Error::NotABackup));
-        assert!(matches!(with(b"TPBK\x04\0\0\0"), Error::Format(4)));
+        assert!(matches!(with(b"TPBK\x05\0\0\0"), Error::Format(5)));
         assert!(matches!(verify(&b""[..]), Err(Error::Frame(FrameError::Cut(0)))));
     }
 

@@ -24,6 +24,7 @@ use crate::blobs;
 use crate::cluster::Cluster;
 use crate::disk;
 use crate::documents::KeyedDocument;
+use crate::level::RECORDED;
 use crate::read::ReadError;
 use crate::space;
 use crate::transaction::{Change, Condition, NoSpace, RESTORE_MARKER, TransactError, Transaction};
@@ -80,6 +81,12 @@ pub enum RestoreError {
          bytes"
     )]
     TooLarge(u64),
+    /// The cluster may have members that would misread the backup's documents. Nothing was changed.
+    #[error(
+        "the backup needs release level {0}, which this cluster has not recorded yet; upgrade and \
+         start all members, and then run the restore again"
+    )]
+    Level(u32),
     /// There is no space on this node's disk for the backup's blobs. Nothing was changed.
     #[error("not enough disk space for the backup's blobs")]
     NoSpace(#[from] NoSpace),
@@ -184,6 +191,12 @@ async fn restore<R: Read + Seek + Send + 'static>(
         Ok((summary, Source::open(backup, is_own)?))
     });
     let (summary, source) = verified.await?;
+    if summary.format >= RECORDED {
+        cluster.fresh().await?;
+        if cluster.recorded_level() < summary.format {
+            return Err(RestoreError::Level(summary.format));
+        }
+    }
     let size = summary.content.min(summary.bytes - summary.blob_bytes);
     if size > MAX_DOCUMENTS {
         return Err(RestoreError::TooLarge(size));

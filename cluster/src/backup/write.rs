@@ -13,7 +13,7 @@ use crate::blobs;
 use crate::cluster::Cluster;
 use crate::documents::{Equals, Listing};
 use crate::frames::{self, Shared};
-use crate::level::SHARED_VALUES;
+use crate::level::{Level, RECORDED, SHARED_VALUES};
 use crate::member_records::MEMBER_RECORDS;
 use crate::read::ReadError;
 use crate::transaction::RESTORE_MARKER;
@@ -25,6 +25,8 @@ use crate::transaction::RESTORE_MARKER;
 /// node's own copy. The blobs that they register are kept on this node's disk.
 pub struct Backup {
     header: Header,
+    /// The release level that the cluster had recorded as of the documents.
+    level: Level,
     blobs: Option<BlobParts>,
     equals: Vec<Equals>,
     documents: Listing,
@@ -58,33 +60,24 @@ pub enum BackupError {
 impl Cluster {
     /// Makes a backup of everything that was committed before this call, on any node. `made` is the
     /// current time, in seconds since 1970.
+    ///
+    /// The backup uses only formats whose release level the cluster has recorded, so that it stays
+    /// usable for a downgrade.
     pub fn backup(&self, made: u64) -> BoxFuture<'_, Result<Backup, BackupError>> {
-        self.backup_up_to(made, WITH_BLOBS)
+        self.backup_with(made, Vec::new())
     }
 
-    /// Makes a backup like [`Cluster::backup`], for a reader that knows the formats up to `format`,
-    /// which is at least 2. A later format is used only after the cluster has recorded its release
-    /// level, so that the backup stays usable for a downgrade.
-    pub fn backup_up_to(
-        &self,
-        made: u64,
-        format: u32,
-    ) -> BoxFuture<'_, Result<Backup, BackupError>> {
-        self.backup_with(made, format, Vec::new())
-    }
-
-    /// Makes a backup like [`Cluster::backup_up_to`], in which some documents have other values.
-    /// A value for a document that does not exist is left out.
+    /// Makes a backup like [`Cluster::backup`], in which some documents have other values. A value
+    /// for a document that does not exist is left out.
     pub fn backup_with(
         &self,
         made: u64,
-        format: u32,
         values: Vec<(String, Vec<u8>)>,
     ) -> BoxFuture<'_, Result<Backup, BackupError>> {
         Box::pin(async move {
             self.fresh().await?;
             let cluster = self.cluster();
-            let (header, mut documents, ids) = self.read(|view| {
+            let (header, level, mut documents, ids) = self.read(|view| {
                 if view.get(RESTORE_MARKER).is_some() {
                     return Err(BackupError::Restoring);
                 }
@@ -100,7 +93,7 @@ impl Cluster {
                     made,
                     release: env!("CARGO_PKG_VERSION").to_owned(),
                 };
-                Ok((header, documents, blobs::all_in(view)))
+                Ok((header, view.state.level(), documents, blobs::all_in(view)))
             })?;
             for (key, value) in values {
                 if let Some(mut document) = documents.get(&key) {
@@ -108,9 +101,9 @@ impl Cluster {
                     documents.insert(&key.into(), document);
                 }
             }
-            let backup = Backup::new(header, documents.freeze());
+            let backup = Backup { level, ..Backup::new(header, documents.freeze()) };
             let mut backup = backup.with_blobs(BlobParts::new(&self.inner.blobs, ids.clone()));
-            if format >= WITH_SHARED && self.read(|view| view.state.level()) >= SHARED_VALUES {
+            if level >= SHARED_VALUES {
                 backup = backup.with_shared_values();
             }
             let inner = Arc::clone(&self.inner);
@@ -123,7 +116,7 @@ impl Cluster {
 
 impl Backup {
     pub(super) fn new(header: Header, documents: Listing) -> Self {
-        Self { header, blobs: None, equals: Vec::new(), documents, next: Next::Header }
+        Self { header, level: 0, blobs: None, equals: Vec::new(), documents, next: Next::Header }
     }
 
     /// Adds the blobs that the documents register.
@@ -144,9 +137,12 @@ impl Backup {
 }
 
 impl Backup {
-    /// The earliest format that can hold the parts.
+    /// The earliest format that can hold the parts, and that only releases read which understand the
+    /// documents.
     fn format(&self) -> u32 {
-        if !self.equals.is_empty() {
+        if self.level >= RECORDED {
+            self.level
+        } else if !self.equals.is_empty() {
             WITH_SHARED
         } else if self.blobs.is_some() {
             WITH_BLOBS

@@ -16,8 +16,6 @@ use crate::{roster, space};
 
 /// Size of the pieces in which blobs are sent, in bytes.
 const PIECE_SIZE: u64 = PART_SIZE as u64;
-/// Size of the pieces that nodes before 0.3.0 send, in bytes.
-const MAX_PIECE_SIZE: u64 = 256 * 1024;
 /// Maximum number of pieces of one blob that are in flight or wait to be written.
 const MAX_PIECES: usize = 32;
 /// Time without a new piece after which a transfer fails.
@@ -94,7 +92,7 @@ async fn fetch(inner: &Inner, from: To<'_>, id: BlobId) -> Result<(), BlobError>
         let request = AskPiece((id, offset));
         let asked = window.send(within, || inner.peers.send(from, &request, NO_TIMEOUT)).await;
         let Some(Ok(Some(piece))) = asked else { return Err(BlobError::Unknown(id)) };
-        if piece.size > MAX_BLOB || piece.bytes.len() as u64 > MAX_PIECE_SIZE {
+        if piece.size > MAX_BLOB || piece.bytes.len() as u64 > PIECE_SIZE {
             return Err(BlobError::TooLarge);
         }
         if piece.bytes.is_empty() && piece.size > 0 {
@@ -106,8 +104,8 @@ async fn fetch(inner: &Inner, from: To<'_>, id: BlobId) -> Result<(), BlobError>
     space::check_file(inner, size).map_err(io::Error::from)?;
     let mut file = inner.blobs.begin()?;
     file.write_all(&bytes)?;
-    // All pieces but the last have the same size. The blob's hash shows if one had not.
-    let offsets = (bytes.len() as u64..size).step_by(bytes.len().max(1));
+    // The blob's hash shows if a piece had another size.
+    let offsets = (PIECE_SIZE..size).step_by(PART_SIZE);
     let mut pieces = stream::iter(offsets).map(ask).buffered(MAX_PIECES);
     while let Some(piece) = pieces.next().await {
         file.write_all(&piece?.bytes)?;

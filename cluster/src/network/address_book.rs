@@ -1,7 +1,7 @@
 //! Where members have said that they are, and the detours to those that do not respond at the
 //! address in the membership.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -26,7 +26,8 @@ struct Entries {
     /// Unverified, newest first.
     addresses: Addresses,
     detours: HashMap<NodeId, Detour>,
-    introductions: HashMap<NodeId, Introduction>,
+    /// The members that have accepted this node's announcement of its location.
+    introduced: HashSet<NodeId>,
 }
 
 struct Detour {
@@ -34,14 +35,6 @@ struct Detour {
     instead_of: String,
     address: Arc<str>,
     since: Instant,
-}
-
-/// How a member has responded to this node's announcement of its location.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Introduction {
-    Accepted,
-    /// The member runs a release before 0.4.0, and dials only the address in the membership.
-    Unsupported,
 }
 
 impl AddressBook {
@@ -90,12 +83,12 @@ impl AddressBook {
         selected.map(|(node, addresses)| (*node, addresses.clone())).collect()
     }
 
-    pub(crate) fn introduction(&self, node: NodeId) -> Option<Introduction> {
-        self.0.lock().introductions.get(&node).copied()
+    pub(crate) fn is_introduced(&self, node: NodeId) -> bool {
+        self.0.lock().introduced.contains(&node)
     }
 
-    pub(crate) fn set_introduction(&self, node: NodeId, introduction: Introduction) {
-        self.0.lock().introductions.insert(node, introduction);
+    pub(crate) fn set_introduced(&self, node: NodeId) {
+        self.0.lock().introduced.insert(node);
     }
 
     /// Drops the entries of nodes that are no longer members.
@@ -103,6 +96,6 @@ impl AddressBook {
         let mut entries = self.0.lock();
         entries.addresses.retain(|node, _| is_member(*node));
         entries.detours.retain(|node, _| is_member(*node));
-        entries.introductions.retain(|node, _| is_member(*node));
+        entries.introduced.retain(|node| is_member(*node));
     }
 }

@@ -11,7 +11,7 @@ use parking_lot::RwLock;
 use super::frame::Ticket;
 use super::outsiders::Outsiders;
 use super::parts::{Inbox, LastPart, Part};
-use super::{Handed, Message, Redeem, Refused, Timeouts};
+use super::{Handed, Message, Peers, Redeem, Refused, ReleaseCheck, Timeouts, TooOld};
 use crate::{NodeId, codec};
 
 /// How the answer to a message begins for which there is no handler. Nodes of other releases
@@ -34,12 +34,18 @@ pub(crate) struct Handlers {
     inbox: Inbox,
     pub(crate) is_starting: AtomicBool,
     timeouts: Arc<Timeouts>,
+    releases: Arc<ReleaseCheck>,
     pub(crate) outsiders: Outsiders,
 }
 
 impl Handlers {
-    pub(crate) fn new(timeouts: &Arc<Timeouts>, is_starting: bool) -> Self {
-        Self { timeouts: Arc::clone(timeouts), is_starting: is_starting.into(), ..Self::default() }
+    pub(crate) fn new(peers: &Peers, is_starting: bool) -> Self {
+        Self {
+            timeouts: Arc::clone(&peers.timeouts),
+            releases: Arc::clone(&peers.releases),
+            is_starting: is_starting.into(),
+            ..Self::default()
+        }
     }
 
     pub(crate) fn set<M, F, A>(&self, handler: F)
@@ -66,6 +72,9 @@ impl Handlers {
         name: &str,
         payload: &[u8],
     ) -> Result<Vec<u8>, String> {
+        if self.releases.refuses(from, name) {
+            return Err(TooOld.to_string());
+        }
         let invalid = |_| format!("the message {name} is invalid");
         match name {
             Part::NAME => {

@@ -46,13 +46,11 @@ message!(
     RequestVote(VoteRequest<NodeId>) = "raft/vote" -> Result<VoteResponse<NodeId>, RaftError<NodeId>>
 );
 message!(
-    /// Asks whether the receiver would vote for a candidate with this last log entry. Nodes before
-    /// 0.3.0 do not know this message.
+    /// Asks whether the receiver would vote for a candidate with this last log entry.
     PreVote(Option<LogId>) = "raft/pre-vote" -> bool
 );
 message!(
     /// Reports that the sender still leads with this vote, without waiting for Raft on either side.
-    /// Nodes before 0.3.0 do not know this message.
     Heartbeat(Vote) = "raft/heartbeat" -> ()
 );
 /// Raft: transfers a piece of a snapshot.
@@ -89,12 +87,8 @@ message!(
     ReadIndex(Vote) = "read-index" -> Option<Index>
 );
 message!(
-    /// Asks a voter for its part in a linearizable read. Nodes before 0.3.0 do not know this message.
+    /// Asks a voter for its part in a linearizable read.
     Observe() = "observe" -> Option<Observation>
-);
-message!(
-    /// Asks whether the receiver leads a majority. Only nodes of 0.2.0 send this message.
-    AskMajority() = "majority" -> bool
 );
 message!(
     /// Waits until the receiver has processed everything up to an index, for at most a number of
@@ -106,22 +100,16 @@ message!(
     Ping() = "ping" -> ()
 );
 message!(
-    /// Measures the round trip and asks for the receiver's state. Nodes before 0.3.0 do not know this
-    /// message.
-    Probe() = "probe" -> Option<Report>
-);
-message!(
-    /// Like [`Probe`], and both sides state which process they are. Nodes before 0.5.0 do not know
-    /// this message.
+    /// Measures the round trip and asks for the receiver's state. Both sides state which process they
+    /// are. A node that does not know this message is refused (`release_check.rs`).
     ProbeProcess(MemberProcess) = "probe/2" -> Option<ProcessReport>
 );
 message!(
-    /// Asks for the receiver's release level. Nodes of level 1 don't know this message.
+    /// Asks for the receiver's release level.
     AskLevel() = "level" -> Level
 );
 message!(
-    /// Asks for the number that the receiver's process has drawn. Nodes of level 1 don't know this
-    /// message.
+    /// Asks for the number that the receiver's process has drawn.
     AskRun() = "run" -> u128
 );
 message!(
@@ -149,7 +137,7 @@ message!(
 
 message!(
     /// Announces the sender's location, and asks for the locations of the monitors and of these
-    /// members. Nodes before 0.4.0 do not know this message.
+    /// members.
     Here((Location, Vec<NodeId>)) = "here" -> Option<Whereabouts>
 );
 
@@ -162,7 +150,7 @@ pub(crate) struct Candidate {
 
 message!(
     /// Asks a node without data for the best candidate that it knows, which may be the sender. Only
-    /// such nodes know this message, from 0.4.0.
+    /// such nodes know this message.
     AskEmpty(Candidate) = "empty" -> Option<Candidate>
 );
 message!(
@@ -171,8 +159,7 @@ message!(
 );
 message!(
     /// Asks the leader for its term, and the last entry that the sender has acknowledged in it; the
-    /// reply is `None` if the receiver does not lead, or does not know it yet. Nodes of release
-    /// e5a54ed don't know this message.
+    /// reply is `None` if the receiver does not lead, or does not know it yet.
     AskAcknowledged() = "acknowledged" -> Option<(u64, Index)>
 );
 message!(
@@ -236,7 +223,7 @@ pub(crate) struct Report {
     pub(crate) stalled: Option<Duration>,
     /// Whether the node is transferring a large log entry or a snapshot.
     pub(crate) is_transferring: bool,
-    /// The lowest release level among the members, as far as the node knows.
+    /// A release level that all members have.
     pub(crate) lowest_level: Level,
     /// From a monitor in a large cluster: the silent members, and the length of their silence.
     pub(crate) silent: Option<Vec<(NodeId, Duration)>>,
@@ -246,7 +233,7 @@ pub(crate) struct Report {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct MemberProcess {
     pub(crate) release: ReleaseNumber,
-    /// The number that the process has drawn; `None` for a release before 0.5.0.
+    /// The number that the process has drawn. It is always set; the option is part of the encoding.
     pub(crate) run: Option<u128>,
 }
 
@@ -317,12 +304,11 @@ pub(crate) struct Joined {
 }
 
 message!(
-    /// Asks which cluster secrets the receiver has. Nodes before 0.3.0 do not know this message.
+    /// Asks which cluster secrets the receiver has.
     AskSecrets() = "secrets" -> SecretIds
 );
 message!(
-    /// Asks a member to mark the sender as an ephemeral learner with this timeout. Nodes before
-    /// 0.3.0 do not know this message.
+    /// Asks a member to mark the sender as an ephemeral learner with this timeout.
     MarkEphemeral(Duration) = "ephemeral" -> Result<(), Refused>
 );
 

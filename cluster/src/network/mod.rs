@@ -20,6 +20,7 @@ mod parts;
 mod peers;
 mod raft;
 mod reachable;
+mod release_check;
 mod server;
 mod timeouts;
 mod tls;
@@ -40,23 +41,24 @@ use serde::de::DeserializeOwned;
 
 use crate::NodeId;
 
-pub(crate) use address_book::{AddressBook, Addresses, Introduction};
+pub(crate) use address_book::{AddressBook, Addresses};
 pub(crate) use credentials::{Certificates, Credentials};
 pub(crate) use frame::{Hello, Ticket};
 pub(crate) use handlers::Handlers;
 pub(crate) use liveness::Liveness;
 pub(crate) use message::{
-    Allot, Append, AskAcknowledged, AskEmpty, AskLevel, AskMajority, AskPiece, AskRoom, AskRun,
-    AskSecrets, AskStanding, Candidate, ChangeMembership, Elect, Handed, HaveBlob, Heartbeat, Here,
+    Allot, Append, AskAcknowledged, AskEmpty, AskLevel, AskPiece, AskRoom, AskRun, AskSecrets,
+    AskStanding, Candidate, ChangeMembership, Elect, Handed, HaveBlob, Heartbeat, Here,
     InstallSnapshot, Join, Joined, LetGo, Location, MarkEphemeral, MemberProcess, MembershipChange,
-    Observation, Observe, Piece, Ping, PreVote, Probe, ProbeProcess, ProcessReport, Propose,
-    Proposed, ReadIndex, Redeem, Refused, Report, RequestVote, SecretIds, Settle, Standing, Tell,
-    Told, Whereabouts,
+    Observation, Observe, Piece, Ping, PreVote, ProbeProcess, ProcessReport, Propose, Proposed,
+    ReadIndex, Redeem, Refused, Report, RequestVote, SecretIds, Settle, Standing, Tell, Told,
+    Whereabouts,
 };
 pub(crate) use parts::PART_SIZE;
 pub(crate) use peers::{NO_TIMEOUT, Peers, decode, encode};
 pub(crate) use raft::Network;
 pub(crate) use reachable::{is_host_name, reachable};
+pub(crate) use release_check::{ReleaseCheck, TooOld};
 pub(crate) use server::TlsPort;
 pub(crate) use timeouts::{Deadline, Timeouts};
 pub(crate) use tls::{Authority, Error as TlsError, Leaf, SKEW, derive};
@@ -177,8 +179,7 @@ impl SendError {
         matches!(self, Self::Unreachable { source, .. } if source.kind() == std::io::ErrorKind::ConnectionRefused)
     }
 
-    /// Whether the other node does not know messages of this name: an older release has no handler
-    /// for them.
+    /// Whether the other node has no handler for messages of this name.
     pub fn is_unknown_message(&self) -> bool {
         matches!(self, Self::Failed(why) if why.starts_with(handlers::UNKNOWN))
     }
@@ -193,9 +194,10 @@ impl SendError {
         std::error::Error::source(self).unwrap_or(self).to_string()
     }
 
-    /// Whether the other node has no handler for the message with this name.
-    fn is_unknown(&self, name: &str) -> bool {
-        matches!(self, Self::Failed(why) if why.strip_prefix(handlers::UNKNOWN) == Some(name))
+    /// Whether the other node runs a release that may not share a cluster with this one.
+    pub(crate) fn is_too_old(&self) -> bool {
+        let Self::Unreachable { source, .. } = self else { return false };
+        source.get_ref().is_some_and(|cause| cause.is::<TooOld>())
     }
 
     /// Whether who answers there is certainly no node of the cluster that was spoken to.

@@ -25,7 +25,7 @@ const MAX_INBOX_BYTES: usize = 2 * MAX_FRAME;
 /// Time without a new part after which an incomplete message is dropped.
 const ABANDONED_AFTER: Duration = Duration::from_secs(30);
 
-/// A part of a large message. Nodes before 0.3.0 do not know this message.
+/// A part of a large message.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Part {
     /// A random number that identifies the message.

@@ -15,7 +15,8 @@ use super::message::is_replication;
 use super::parts::{LastPart, PART_SIZE, Part};
 use super::window::{MAX_WINDOW, Window};
 use super::{
-    AddressBook, Calls, Credentials, Hello, Liveness, Message, SendError, Timeouts, To, client,
+    AddressBook, Calls, Credentials, Hello, Liveness, Message, Ping, ProbeProcess, ReleaseCheck,
+    SendError, Timeouts, To, TooOld, client,
 };
 use crate::codec;
 
@@ -28,6 +29,7 @@ pub(crate) struct Peers {
     pub(crate) timeouts: Arc<Timeouts>,
     pub(crate) liveness: Arc<Liveness>,
     pub(crate) book: Arc<AddressBook>,
+    pub(crate) releases: Arc<ReleaseCheck>,
     /// The windows of recent large transfers, by address.
     windows: Mutex<HashMap<String, Arc<Window>>>,
 }
@@ -40,6 +42,7 @@ impl Peers {
             timeouts,
             liveness: Arc::default(),
             book: Arc::default(),
+            releases: Arc::default(),
             windows: Mutex::default(),
         }
     }
@@ -47,7 +50,8 @@ impl Peers {
     /// Further connections to the same nodes, which share the measurements.
     pub(crate) fn with_calls(&self, calls: Arc<dyn Calls>) -> Self {
         let (timeouts, liveness) = (Arc::clone(&self.timeouts), Arc::clone(&self.liveness));
-        Self { calls, timeouts, liveness, book: Arc::clone(&self.book), windows: Mutex::default() }
+        let (book, releases) = (Arc::clone(&self.book), Arc::clone(&self.releases));
+        Self { calls, timeouts, liveness, book, releases, windows: Mutex::default() }
     }
 
     /// The connections of a join token's holder.
@@ -90,6 +94,26 @@ impl Peers {
         }
     }
 
+    /// Probes a peer unless it has passed the [check of its release](ReleaseCheck). Fails if the peer
+    /// is [too old](SendError::is_too_old), or does not respond.
+    pub(crate) async fn check_release(
+        &self,
+        to: To<'_>,
+        within: Duration,
+    ) -> Result<(), SendError> {
+        match to.node {
+            Some(node) if self.releases.has_passed(node) => return Ok(()),
+            Some(_) => {}
+            // A node without data knows no probes in any release, and no pings either.
+            None => self.send(to, &Ping(), within).await?,
+        }
+        let probe = encode(&ProbeProcess(self.releases.process))?;
+        match self.send_encoded(to, ProbeProcess::NAME, probe, within).await {
+            Err(error) if error.is_unknown_message() => Err(TooOld::at(to.address)),
+            response => response.map(drop),
+        }
+    }
+
     async fn call(
         &self,
         to: To<'_>,
@@ -97,9 +121,13 @@ impl Peers {
         payload: Vec<u8>,
         within: Duration,
     ) -> Result<Vec<u8>, SendError> {
+        if to.node.is_some_and(|node| self.releases.refuses(node, name)) {
+            return Err(TooOld::at(to.address));
+        }
         let detour = self.book.detour(to);
         let to = detour.as_deref().map_or(to, |address| To { address, ..to });
         let response = self.calls.call(to, name, payload, within).await;
+        let response = self.releases.observe(to, name, response);
         if let Some(node) = to.node {
             match &response {
                 Ok(_) | Err(SendError::Failed(_)) => self.liveness.responded(node),
@@ -121,25 +149,6 @@ impl Peers {
             return Err(SendError::Failed(format!("the message exceeds {MAX_FRAME} bytes")));
         }
         let compressed = lz4_flex::compress(&{ payload });
-        match self.send_parts(to, name, &compressed, size, within).await {
-            // A node before 0.3.0 needs the message in one frame.
-            Err(error) if error.is_unknown(Part::NAME) || error.is_unknown(LastPart::NAME) => {
-                let payload = lz4_flex::decompress(&compressed, size)
-                    .map_err(|error| SendError::Failed(error.to_string()))?;
-                self.call(to, name, payload, within).await
-            }
-            response => response,
-        }
-    }
-
-    async fn send_parts(
-        &self,
-        to: To<'_>,
-        name: &'static str,
-        compressed: &[u8],
-        size: usize,
-        within: Duration,
-    ) -> Result<Vec<u8>, SendError> {
         let (transfer, last) = (rand::random(), (compressed.len() - 1) / PART_SIZE);
         let is_replication = is_replication(name);
         let part = |position: usize| {

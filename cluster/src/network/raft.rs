@@ -130,7 +130,9 @@ impl MemberClient {
         M: Message<Reply = Result<R, E>>,
         E: std::error::Error,
     {
-        let response = self.network.peers.send(self.to(), &message, within).await;
+        let peers = &self.network.peers;
+        peers.check_release(self.to(), RESPONSE_TIMEOUT).await.map_err(failed)?;
+        let response = peers.send(self.to(), &message, within).await;
         // Probes report a member that does not respond, but not one that responds with errors.
         let rejection = match &response {
             Ok(Err(error)) => Some(error.to_string()),

@@ -21,6 +21,7 @@ mod history;
 mod moves;
 mod network;
 mod panics;
+mod releases;
 mod shrinking;
 mod slow;
 mod watching;
@@ -39,7 +40,6 @@ use rand::{Rng, SeedableRng};
 use tokio::time::Instant;
 
 use crate::cluster::Cluster;
-use crate::level::{LEVEL, SHARED_VALUES};
 use crate::membership;
 use crate::metrics::Role;
 use crate::network::MembershipChange;
@@ -427,105 +427,6 @@ fn readers_do_not_wait_for_a_node_whose_raft_waits_for_its_disk() {
         Ok(())
     };
     in_counted_time(1, reads).expect("it goes well");
-}
-
-#[test]
-fn a_later_release_level_is_reached_with_the_last_node_and_never_left() {
-    let replaced = async {
-        let world = World::new(1, 3, false);
-        world.found().await?;
-        let all_have = |level| world.nodes().iter().all(|node| node.level() == level);
-        world.wait("this release's level", || all_have(LEVEL)).await?;
-        for (replaced, at) in (1..).zip(world.wanted()) {
-            tokio::time::sleep(Duration::from_secs(10)).await;
-            assert!(all_have(LEVEL), "one node of this release is left, or more");
-            world.stop(at).await;
-            world.set_level(at, LEVEL + 1);
-            world.switch_on(at);
-            world.wait("a node of the next release", || world.node(at).is_some()).await?;
-            let node = world.node(at).ok_or("it runs")?;
-            let written = node.transact(Transaction::new().put("key", "value")).await;
-            written.map_err(|error| error.to_string())?;
-            let members = node.members().await;
-            let of_level = |level| members.iter().filter(|one| one.level == Some(level)).count();
-            assert_eq!((of_level(LEVEL + 1), of_level(LEVEL)), (replaced, 3 - replaced));
-        }
-        world.wait("the next release's level", || all_have(LEVEL + 1)).await?;
-        // That an entry is committed reaches the disk later than the entry.
-        let synced = world.node(0).ok_or("it runs")?.inner.log.barrier().await;
-        synced.map_err(|error| error.to_string())?;
-
-        // A node can't go back from there, and loses nothing by the attempt.
-        world.stop(0).await;
-        world.set_level(0, LEVEL);
-        world.switch_on(0);
-        tokio::time::sleep(Duration::from_secs(10)).await;
-        assert!(world.node(0).is_none());
-        assert!(all_have(LEVEL + 1));
-        world.cut_power(0);
-        world.set_level(0, LEVEL + 1);
-        world.switch_on(0);
-        world.wait("the node again", || world.node(0).is_some()).await?;
-        assert!(all_have(LEVEL + 1), "it is in the log");
-        Ok(())
-    };
-    in_counted_time(1, replaced).expect("it goes well");
-}
-
-#[test]
-fn a_level_that_the_application_needs_waits_for_all_nodes_and_keeps_earlier_ones_out() {
-    let needed = async {
-        let world = World::new(1, 3, false);
-        world.found().await?;
-        let node = world.node(0).ok_or("it runs")?;
-        for (level, has_all) in [(LEVEL - 1, false), (LEVEL, true)] {
-            world.stop(2).await;
-            world.set_level(2, level);
-            world.switch_on(2);
-            world.wait("the node again", || world.node(2).is_some()).await?;
-            world.wait("its level", || node.level() == level).await?;
-            assert_eq!(node.require_level(LEVEL).await, has_all, "{level}");
-        }
-        world.stop(2).await;
-        world.set_level(2, LEVEL - 1);
-        world.switch_on(2);
-        tokio::time::sleep(Duration::from_secs(10)).await;
-        assert!(world.node(2).is_none());
-        Ok(())
-    };
-    in_counted_time(1, needed).expect("it goes well");
-}
-
-#[test]
-fn the_level_of_shared_values_is_recorded_for_many_copies_while_all_members_confirm_it() {
-    let recorded = async {
-        let world = World::new(1, 3, false);
-        world.found().await?;
-        let node = world.node(0).ok_or("it runs")?;
-        let level_after = async |copies: std::ops::Range<u32>| {
-            for number in copies {
-                let put = Transaction::new().put(format!("shelved/{number}"), vec![0; 1 << 20]);
-                node.transact(put).await.expect("committed");
-            }
-            tokio::time::sleep(Duration::from_secs(10)).await;
-            node.inner.state.read().level()
-        };
-        assert_eq!(level_after(0..8).await, 0, "seven copies are too few");
-        world.stop(2).await;
-        assert_eq!(level_after(8..9).await, 0, "the stopped node may be downgraded");
-        for (level, copy, expected) in
-            [(SHARED_VALUES - 1, 9, 0), (SHARED_VALUES, 10, SHARED_VALUES)]
-        {
-            world.set_level(2, level);
-            world.switch_on(2);
-            world.wait("the node again", || world.node(2).is_some()).await?;
-            assert_eq!(level_after(0..0).await, 0, "an upgrade alone records nothing");
-            assert_eq!(level_after(copy..copy + 1).await, expected);
-            world.stop(2).await;
-        }
-        Ok(())
-    };
-    in_counted_time(1, recorded).expect("it goes well");
 }
 
 /// Only holds where tokio's random numbers can be seeded.

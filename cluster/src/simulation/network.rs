@@ -19,7 +19,9 @@ use rand::{Rng, SeedableRng};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use crate::network::{Calls, Handlers, Hello, Message, Port, Propose, Proposed, SendError, To};
+use crate::network::{
+    Calls, Handlers, Hello, Message, Ping, Port, ProbeProcess, Propose, Proposed, SendError, To,
+};
 use crate::{NodeId, codec};
 
 /// Bytes that TCP, TLS and the frame add to a message.
@@ -83,6 +85,8 @@ struct NetState {
     answering: HashMap<SocketAddr, Answering>,
     /// Links that are cut, each in one direction.
     cut: HashSet<(SocketAddr, SocketAddr)>,
+    /// Addresses whose nodes act like those of a release that is too old.
+    too_old: HashSet<SocketAddr>,
     /// Number of the current use of each address. Calls of earlier users are dropped.
     uses: HashMap<SocketAddr, u64>,
     /// The records of each host name, with the time from which each is returned.
@@ -110,6 +114,7 @@ impl Net {
             traffic: Traffic::default(),
             answering: HashMap::new(),
             cut: HashSet::new(),
+            too_old: HashSet::new(),
             uses: HashMap::new(),
             names: HashMap::new(),
         };
@@ -128,6 +133,16 @@ impl Net {
     /// Sets the properties of all links to and from one address.
     pub(super) fn set_remote(&self, address: SocketAddr, link: Link) {
         self.state.lock().remote.insert(address, link);
+    }
+
+    /// Sets whether the node at an address neither knows nor sends [`ProbeProcess`].
+    pub(super) fn set_too_old(&self, address: SocketAddr, is_too_old: bool) {
+        let too_old = &mut self.state.lock().too_old;
+        if is_too_old {
+            too_old.insert(address);
+        } else {
+            too_old.remove(&address);
+        }
     }
 
     /// Points a host name at an address. DNS returns the previous record for `cached` longer.
@@ -334,10 +349,20 @@ impl Request {
                 return Some(Err(SendError::Unreachable { address, source: kind.into() }));
             }
         };
+        let is_too_old = |address| self.net.state.lock().too_old.contains(&address);
+        let (name, payload) = match self.name {
+            // The sender is content with any response, as a node without the check would be.
+            ProbeProcess::NAME if is_too_old(self.from) => {
+                let _ = handlers.answer(self.caller.node, Ping::NAME, &[]).await;
+                return Some(Ok(Vec::new()));
+            }
+            ProbeProcess::NAME if is_too_old(self.to) => ("unknown", &[][..]),
+            name => (name, &self.payload[..]),
+        };
         tokio::select! {
             biased;
             _ = plugged.changed() => None,
-            response = handlers.answer(self.caller.node, self.name, &self.payload) => {
+            response = handlers.answer(self.caller.node, name, payload) => {
                 Some(response.map_err(SendError::Failed))
             }
         }

@@ -80,6 +80,8 @@ pub(super) struct World {
     clock: AtomicU64,
     pub(super) histories: Mutex<BTreeMap<String, Vec<Operation>>>,
     pub(super) broken: Mutex<Vec<String>>,
+    /// The latest error of a node that did not start.
+    pub(super) start_error: Mutex<Option<String>>,
     pub(super) changes: Arc<Changes>,
     pub(super) cuts: AtomicU64,
     pub(super) moves: AtomicU64,
@@ -105,6 +107,7 @@ impl World {
             clock: AtomicU64::new(0),
             histories: Mutex::default(),
             broken: Mutex::default(),
+            start_error: Mutex::default(),
             changes: Arc::default(),
             cuts: AtomicU64::new(0),
             moves: AtomicU64::new(0),
@@ -193,6 +196,11 @@ impl World {
     /// Sets the release level of the node that a machine starts next.
     pub(super) fn set_level(&self, at: usize, level: Level) {
         self.hosts.lock()[at].level = level;
+    }
+
+    /// Sets whether a machine's node acts like one of a release that is too old.
+    pub(super) fn set_too_old(&self, at: usize, is_too_old: bool) {
+        self.net.set_too_old(self.hosts.lock()[at].address, is_too_old);
     }
 
     /// Has all machines advertise host names.
@@ -306,12 +314,10 @@ impl World {
                         return;
                     }
                     Err(error) => {
-                        world.tell(|| {
-                            format!(
-                                "{address} does not start: {error}: {:?}",
-                                std::error::Error::source(&error).map(ToString::to_string)
-                            )
-                        });
+                        let cause = std::error::Error::source(&error).map(ToString::to_string);
+                        let error = format!("{error}: {}", cause.unwrap_or_default());
+                        world.tell(|| format!("{address} does not start: {error}"));
+                        *world.start_error.lock() = Some(error);
                         platter.cut();
                         tokio::time::sleep(Duration::from_millis(500)).await;
                     }

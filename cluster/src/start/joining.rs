@@ -23,7 +23,7 @@ use crate::repair;
 use crate::replacement;
 use crate::secret::Secret;
 use crate::start_error::StartError;
-use crate::tasks;
+use crate::{tasks, upgrade};
 
 /// Timeout for another member to tell the leader this node's address.
 const ANNOUNCE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -199,10 +199,11 @@ async fn bootstrap(
         .await
         .map_err(|error| internal(format!("the first node did not become the leader: {error}")))?;
     // The first node's id is allotted like every other, so that no other node gets it.
-    match membership::allot(inner, Some(identity.node), identity.instance).await {
-        Ok(_) => Ok(()),
-        Err(refused) => Err(internal(refused.to_string())),
-    }
+    let allotted = membership::allot(inner, Some(identity.node), identity.instance).await;
+    allotted.map_err(|refused| internal(refused.to_string()))?;
+    // A new cluster has no earlier release to go back to.
+    upgrade::raise(inner).await;
+    Ok(())
 }
 
 /// Asks the members to admit this node, and returns the cluster's id.

@@ -5,7 +5,7 @@ mod founding;
 mod joining;
 
 use std::io;
-use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize};
+use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
@@ -25,7 +25,7 @@ use crate::compaction::{self, Bounds, LogPolicy};
 use crate::config::{Config, Start, Timing, Tuning};
 use crate::disk::{self, Directory, Disk, Growth};
 use crate::identity::{self, Identity};
-use crate::level::{FIRST, LEVEL, Level};
+use crate::level::{LEVEL, Level};
 use crate::member_records::Records;
 use crate::network::{
     Certificates, Handlers, Hello, Location, Network, Peers, Port, Timeouts, TlsPort, reachable,
@@ -199,9 +199,7 @@ pub(crate) async fn begin(
     let (readers, waiting_readers) = mpsc::channel(read::MAX_READERS);
     let (proposals, waiting_proposals) = mpsc::channel(proposal::MAX_PROPOSALS);
     let tasks = (readers, proposals, handle);
-    let former_release = whereabouts::former_release(&*platform.disk, identity.member);
-    let records = Records::new(platform.tuning.keeps_member_records, former_release);
-    let inner = assemble(&config, &platform, &stores, &identity, (peers, records), tasks);
+    let inner = assemble(&config, &platform, &stores, &identity, peers, tasks);
     let inner = Arc::new(inner.map_err(|source| StartError::of_store(&config.data, source))?);
     inner.location.lock().addresses.push(advertised.clone());
     start_raft(&inner, stores, platform.log).await?;
@@ -244,7 +242,7 @@ fn assemble(
     platform: &Platform,
     stores: &Stores,
     identity: &Identity,
-    (peers, records): (Peers, Records),
+    peers: Peers,
     (readers, proposals, handle): (mpsc::Sender<Reader>, mpsc::Sender<Proposal>, Handle),
 ) -> io::Result<Inner> {
     Ok(Inner {
@@ -270,7 +268,7 @@ fn assemble(
         feed: Arc::clone(&stores.feed),
         processed: watch::channel(0).0,
         promised: Mutex::new(Some(0)),
-        handlers: Arc::new(Handlers::new(&peers.timeouts, platform.tuning.awaits_handlers)),
+        handlers: Arc::new(Handlers::new(&peers, platform.tuning.awaits_handlers)),
         network: Network::new(peers.with_calls(platform.port.calls(introduction(identity)))),
         peers,
         readers,
@@ -284,9 +282,8 @@ fn assemble(
         has_lost_leader: AtomicBool::new(false),
         led_until: stores.log.led_until(identity.node)?,
         location: Mutex::new(Location { run: rand::random(), addresses: Vec::new() }),
-        records,
+        records: Records::new(platform.tuning.keeps_member_records),
         level: platform.level,
-        lowest_level: AtomicU32::new(FIRST),
         log: stores.log.clone(),
         stopped: AtomicBool::new(false),
         handing_over: AtomicBool::new(false),

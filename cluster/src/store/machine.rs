@@ -18,7 +18,7 @@ use crate::NodeId;
 use crate::disk::File;
 use crate::documents::Documents;
 use crate::feed::{Changed, Feed};
-use crate::level;
+use crate::level::{self, Level};
 use crate::raft::{LogId, Membership, Outcome, RaftTypes, SnapshotMeta, StorageError};
 use crate::state::{Frozen, State};
 use crate::state_lock::StateLock;
@@ -31,23 +31,23 @@ pub(crate) struct Machine {
     position: Arc<RwLock<Position>>,
 }
 
-/// The last entry that was applied, and the membership as of it.
+/// The last entry that was applied, and the membership and the recorded release level as of it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Position {
     applied: Option<LogId>,
     membership: Membership,
+    pub(crate) level: Level,
 }
 
 impl Position {
+    fn of_snapshot(meta: &SnapshotMeta, state: &State) -> Self {
+        let membership = meta.last_membership.clone();
+        Self { applied: meta.last_log_id, membership, level: state.level() }
+    }
+
     /// Whether a node was a member, voter or learner.
     pub(crate) fn has_member(&self, node: NodeId) -> bool {
         self.membership.membership().get_node(&node).is_some()
-    }
-}
-
-impl From<&SnapshotMeta> for Position {
-    fn from(meta: &SnapshotMeta) -> Self {
-        Self { applied: meta.last_log_id, membership: meta.last_membership.clone() }
     }
 }
 
@@ -60,7 +60,7 @@ impl Machine {
             Some(mut file) => {
                 let (meta, state) =
                     snapshots::read(&mut file, snapshots.level(), snapshots.shelf.clone())?;
-                (Position::from(&meta), state)
+                (Position::of_snapshot(&meta, &state), state)
             }
             None => {
                 let mut state = State::default();
@@ -102,6 +102,7 @@ impl Machine {
             outcomes.push(outcome);
         }
         let applied = state.applied();
+        position.level = state.level();
         drop(state);
         *self.position.write() = position;
         self.feed.publish(changes, applied);
@@ -117,9 +118,9 @@ impl Machine {
         };
         let (file, state) = self.snapshots.work(read).await?;
         self.snapshots.save(file, meta.last_log_id).await?;
-        let applied = state.applied();
+        let (applied, position) = (state.applied(), Position::of_snapshot(meta, &state));
         *self.state.write() = state;
-        *self.position.write() = Position::from(meta);
+        *self.position.write() = position;
         self.feed.restart(applied);
         Ok(())
     }

@@ -8,7 +8,6 @@ pub mod connection_metrics;
 pub mod execution_log;
 pub mod failures;
 pub mod jobs;
-pub mod json_only;
 pub mod latencies;
 pub mod log_event;
 pub mod log_limiter;

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::json_only;
 use crate::mirror_figures::{MirrorFigures, Occurrences};
 pub use crate::served::Served;
 use crate::side_figures::SideFigures;
@@ -40,7 +39,7 @@ pub struct RouteFigures {
     /// The results of a mirror step.
     pub mirror: MirrorFigures,
     /// The measurements of periods other than the whole step.
-    #[serde(default, with = "json_only")]
+    #[serde(default)]
     pub periods: Periods,
 }
 

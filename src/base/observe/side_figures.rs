@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::json_only;
 use crate::latencies::{BUCKETS, Latencies, bucket};
 use crate::served::{Class, Classes, Served};
 
@@ -29,8 +28,8 @@ pub struct SideFigures {
     pub counted: [u64; MAX_COUNTED],
     /// The [comparable](Served::latency) latencies.
     pub latencies: Latencies,
-    /// The requests by class. Nodes of releases before 0.4.0 do not classify theirs.
-    #[serde(default, with = "json_only")]
+    /// The requests by class.
+    #[serde(default)]
     pub classes: Classes,
 }
 

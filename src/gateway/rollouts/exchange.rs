@@ -9,7 +9,6 @@ use serde::{Deserialize, Serialize};
 use turnpike_cluster::{Cluster, Message, NodeId, SendError};
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::rest::Verb;
-use turnpike_observe::json_only;
 use turnpike_observe::route_figures::{ByRoute, keep_busiest};
 use turnpike_observe::side_figures::{OpenRequests, SideFigures};
 
@@ -46,7 +45,6 @@ pub struct Report {
     /// The number of routes of the larger deployment.
     pub route_count: usize,
     /// The canary's requests that have not ended.
-    #[serde(default, with = "json_only")]
     pub open: OpenRequests,
 }
 
@@ -61,32 +59,15 @@ pub trait Traffic: Send + Sync {
 /// A shared handle to this node's data plane.
 pub type Count = Arc<dyn Traffic>;
 
-/// Requests a node's measurements of a whole stage. Release 0.2.0 knows only this message.
+/// Requests a node's report, and the timeline that the node has recorded as the leader. The reply is
+/// JSON, so that the measurements can gain fields.
 #[derive(Serialize, Deserialize)]
-struct AskFigures {
+struct AskReport {
     api: String,
     stage: String,
 }
 
-impl Message for AskFigures {
-    const NAME: &'static str = "rollout/figures";
-    type Reply = Option<Counted>;
-}
-
-/// Requests a node's report, and the timeline that the node has recorded as the leader.
-#[derive(Serialize, Deserialize)]
-struct AskReport(AskFigures);
-
 impl Message for AskReport {
-    const NAME: &'static str = "rollout/report";
-    type Reply = (Option<Report>, Vec<Point>);
-}
-
-/// Requests the reply of [`AskReport`] in JSON, which has the fields that 0.3.0 does not know.
-#[derive(Serialize, Deserialize)]
-struct AskJson(AskFigures);
-
-impl Message for AskJson {
     const NAME: &'static str = "rollout/report/2";
     type Reply = String;
 }
@@ -119,20 +100,11 @@ impl Exchange {
     /// Starts to respond to other nodes.
     pub(crate) fn new(cluster: Cluster, count: Count) -> Self {
         let timelines = Arc::<Timelines>::default();
-        let traffic = Arc::clone(&count);
-        cluster.receive(move |_, AskFigures { api, stage }| {
-            let report = traffic.report(&ApiId::new(api), &StageName::new(stage));
-            async move { report.map(|report| report.stage) }
-        });
         let (traffic, points) = (Arc::clone(&count), Arc::clone(&timelines));
-        let report = move |AskFigures { api, stage }| {
+        cluster.receive(move |_, AskReport { api, stage }| {
             let (api, stage) = (ApiId::new(api), StageName::new(stage));
-            (traffic.report(&api, &stage), points.points(&api, &stage))
-        };
-        let binary = report.clone();
-        cluster.receive(move |_, AskReport(ask)| std::future::ready(binary(ask)));
-        cluster.receive(move |_, AskJson(ask)| {
-            std::future::ready(serde_json::to_string(&report(ask)).unwrap_or_default())
+            let reply = (traffic.report(&api, &stage), points.points(&api, &stage));
+            std::future::ready(serde_json::to_string(&reply).unwrap_or_default())
         });
         let traffic = Arc::clone(&count);
         cluster.receive(move |_, ask: AskTraffic| std::future::ready(used(&*traffic, &ask)));
@@ -143,7 +115,7 @@ impl Exchange {
     pub(crate) async fn gather(&self, api: &ApiId, stage: &StageName, of: &Rollout) -> Gathered {
         let members = self.cluster.member_ids();
         let is_mirroring = of.mirroring().is_some();
-        let replies = members.iter().map(|node| self.ask(*node, api, stage, is_mirroring));
+        let replies = members.iter().map(|node| self.ask(*node, api, stage));
         let replies = join_all(replies).await;
         let mut gathered = Gathered::default();
         gathered.figures.share = of.percent();
@@ -173,25 +145,14 @@ impl Exchange {
         node: NodeId,
         api: &ApiId,
         stage: &StageName,
-        is_mirroring: bool,
-    ) -> Result<<AskReport as Message>::Reply, SendError> {
+    ) -> Result<(Option<Report>, Vec<Point>), SendError> {
         if node == self.cluster.id() {
             return Ok((self.count.report(api, stage), self.timelines.points(api, stage)));
         }
-        let ask = || AskFigures { api: api.to_string(), stage: stage.to_string() };
-        match self.cluster.send(node, AskJson(ask()), TIMEOUT).await {
-            Err(error) if error.is_unknown_message() => {}
-            // A node whose reply is unreadable counts as silent, and holds the step.
-            reply => return Ok(serde_json::from_str(&reply?).unwrap_or_default()),
-        }
-        match self.cluster.send(node, AskReport(ask()), TIMEOUT).await {
-            Err(error) if error.is_unknown_message() && is_mirroring => Ok((None, Vec::new())),
-            Err(error) if error.is_unknown_message() => {
-                let counted = self.cluster.send(node, ask(), TIMEOUT).await?;
-                Ok((counted.map(|stage| Report { stage, ..Report::default() }), Vec::new()))
-            }
-            reply => reply,
-        }
+        let ask = AskReport { api: api.to_string(), stage: stage.to_string() };
+        let reply = self.cluster.send(node, ask, TIMEOUT).await?;
+        // A node whose reply is unreadable counts as silent, and holds the step.
+        Ok(serde_json::from_str(&reply).unwrap_or_default())
     }
 
     /// Returns the indexes of the routes that have traffic on any node that responds.

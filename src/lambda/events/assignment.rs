@@ -1,6 +1,6 @@
 //! Assigns each job to one live node that can run it.
 //!
-//! No node coordinates the others, because the leader may run an older release or no functions.
+//! No node coordinates the others, because the leader may run no functions.
 //! Each node derives the jobs from the catalog, and claims those without a live owner by a
 //! conditional commit. A hash of the job and the node decides which node tries first, which spreads
 //! the jobs. A claim is not renewed: the cluster's probes show whether its node is alive.

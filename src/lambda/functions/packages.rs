@@ -58,8 +58,8 @@ fn open_directories(root: &Path) -> std::io::Result<()> {
 
 impl Packages {
     pub(super) fn new(catalog: Catalog, directory: PathBuf) -> std::io::Result<Self> {
-        // Directories of unpacking runs that were interrupted, and packages that a release before
-        // 0.3.0 left writable for functions. Those are unpacked again when they are needed.
+        // Directories of unpacking runs that were interrupted, and packages that functions could have
+        // written to. Those are unpacked again when they are needed.
         for entry in fs::read_dir(&directory)?.flatten() {
             if entry.file_name().to_string_lossy().ends_with(".part")
                 || entry.path().is_dir() && is_shared(&entry.path())

@@ -13,7 +13,7 @@ use super::runtimes::language;
 /// Timeout for another node's response.
 const TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Asks whether a node can run a runtime. Releases without layers do not know this message.
+/// Asks whether a node can run a runtime.
 #[derive(Serialize, Deserialize)]
 struct CanRun(String);
 

@@ -17,7 +17,7 @@ pub(super) struct Registrar {
     registering: Mutex<()>,
 }
 
-/// An account as the catalog stores it. Release 0.2.0 reads only the credentials.
+/// An account as the catalog stores it.
 #[derive(Serialize, Deserialize)]
 struct Registered {
     #[serde(flatten)]

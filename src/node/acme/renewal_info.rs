@@ -105,7 +105,7 @@ impl Checks<'_> {
             });
         }
         if request.renewal.window.is_none() {
-            // Release 0.2.0 plans a later renewal for short-lived certificates.
+            // The stored time may be too late for a short-lived certificate.
             request.due = request.due.min(validity.renewal());
         }
         request.renewal.next_check = self.clock.seconds() + schedule::check_interval(interval);

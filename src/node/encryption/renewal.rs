@@ -14,8 +14,6 @@ use turnpike_catalog::{Error, Protection, SecretWalk};
 use turnpike_observe::job_failed;
 use turnpike_observe::metrics;
 
-/// Release level from which on nodes read secrets that name their key.
-const LEVEL: u32 = 2;
 /// Interval between looks whether this node is to do something, and between walks while it does.
 const BUSY: Duration = Duration::from_secs(1);
 /// Interval between walks of the node that leads when nothing is left.
@@ -94,9 +92,7 @@ pub(super) async fn begin(holder: &Holder, waiting: &mut String) -> Result<(), E
         }
         return Ok(());
     }
-    if holder.cluster.require_level(LEVEL).await {
-        holder.catalog.make_data_key().await?;
-    }
+    holder.catalog.make_data_key().await?;
     Ok(())
 }
 

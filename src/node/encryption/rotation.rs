@@ -47,14 +47,13 @@ impl Progress {
         let is_retired = |id: &String| secrets.retired.contains(id);
         let held = members.iter().flat_map(|(_, held)| match held {
             HeldSecrets::Ids(ids) => ids.as_slice(),
-            HeldSecrets::Unsupported | HeldSecrets::Unknown => &[],
+            HeldSecrets::Unknown => &[],
         });
         let mut all = secrets.held.iter().chain(held.clone());
         let next = all.find(|id| **id != secrets.current && !is_retired(id)).cloned();
         let waiting = members.iter().filter_map(|(node, held)| {
             let why = match (held, &next) {
                 (HeldSecrets::Unknown, _) => "does not respond",
-                (HeldSecrets::Unsupported, _) => "runs a release that cannot rotate the secret",
                 (HeldSecrets::Ids(ids), Some(next)) if ids.contains(next) => return None,
                 (HeldSecrets::Ids(ids), _) if ids.iter().any(is_retired) => {
                     "still accepts the old secret"

@@ -1,14 +1,15 @@
 //! The problems of the cluster as this node sees it: members that are down, and commits.
 
-use turnpike_cluster::{Cluster, MemberState, RosterEntry};
+use turnpike_cluster::{Cluster, MemberState, NodeId, ReleaseNumber, RosterEntry};
 
 use super::problem::{Problem, ProblemKind, Severity, command};
 
 /// The members that are down, and why changes are rejected if they are.
 pub(super) fn find(cluster: &Cluster, now: i64) -> Vec<Problem> {
     let (roster, health, node) = (cluster.roster(), cluster.health(), cluster.id());
-    let mut problems: Vec<_> =
-        roster.members().iter().filter_map(|member| down(cluster, member, now)).collect();
+    let others = roster.members().iter().filter(|member| !health.too_old.contains(&member.id));
+    let mut problems: Vec<_> = others.filter_map(|member| down(cluster, member, now)).collect();
+    problems.extend(health.too_old.iter().map(|id| too_old(cluster, *id)));
     let of_cluster = |kind, summary, next| Problem {
         severity: Severity::Critical,
         command: command(&["cluster", "status"]),
@@ -32,6 +33,21 @@ pub(super) fn find(cluster: &Cluster, now: i64) -> Vec<Problem> {
         });
     }
     problems
+}
+
+fn too_old(cluster: &Cluster, id: NodeId) -> Problem {
+    let (address, oldest) =
+        (cluster.address_of(id).unwrap_or_default(), ReleaseNumber::OLDEST_PEER);
+    let summary = format!(
+        "Node {id} at {address} runs a release before {oldest}, so node {} does not replicate with it.",
+        cluster.id()
+    );
+    let next = "Stop all nodes of older releases, and start them with this release.";
+    Problem {
+        severity: Severity::Critical,
+        command: command(&["cluster", "status"]),
+        ..Problem::new(ProblemKind::MemberDown, format!("node {id}"), summary, next)
+    }
 }
 
 fn down(cluster: &Cluster, member: &RosterEntry, now: i64) -> Option<Problem> {

@@ -171,8 +171,8 @@ def add_request(record: logging.LogRecord) -> bool:
 
 
 def keep_basic_level() -> None:
-    """Makes `basicConfig` set its level, although the root logger has a handler. Functions that were
-    written for release 0.2.0 would otherwise lose their records."""
+    """Makes `basicConfig` set its level, although the root logger has a handler. Functions that
+    rely on it would otherwise lose their records."""
     configure = logging.basicConfig
 
     def with_level(**options: object) -> None:

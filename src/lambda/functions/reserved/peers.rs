@@ -10,7 +10,7 @@ const REPLY_TIMEOUT: Duration = Duration::from_millis(500);
 /// Silence after which a node's slots are used by the other nodes.
 const LOST_AFTER: Duration = Duration::from_secs(10);
 
-/// Announces invocations, and asks for the receiver's. Nodes of 0.2.0 do not know this message.
+/// Announces invocations, and asks for the receiver's.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Claim {
     pub(super) function: String,
@@ -43,7 +43,7 @@ pub(crate) enum NoUsage {
     /// The node's process has ended, and its invocations with it. It keeps its share for a while,
     /// because a firewall that rejects connections looks the same.
     Ended,
-    /// The node takes no part: it is lost, runs no functions, or runs 0.2.0.
+    /// The node takes no part: it is lost, or runs no functions.
     Absent,
 }
 
