@@ -17,6 +17,7 @@ mod features;
 mod guarded;
 mod keyring;
 pub mod keys;
+pub mod migrations;
 mod origins;
 mod outdated;
 mod revisions;
@@ -52,7 +53,7 @@ pub use sealed::{DataKeyId, Sealed};
 #[cfg(feature = "test-util")]
 pub use test_catalog::{Proposal, TestCatalog};
 pub use transfer::ExportedPage;
-pub use usage::{MeasuredUsage, QuotaBalance};
+pub use usage::MeasuredUsage;
 pub use witness::{Witness, witnessed};
 
 use keyring::Keyring;

@@ -151,7 +151,7 @@ impl Sales {
             let silent =
                 gaps.silent.iter().chain(&gaps.late).chain(&settled.lagging).copied().collect();
             let open = Gaps { silent, ..Gaps::default() };
-            if !open.silent.is_empty() || gaps.is_stale || gaps.may_include_leases {
+            if !open.silent.is_empty() || gaps.is_stale {
                 let terms = self.catalog.terms(other, &open)?;
                 let position = self.catalog.position(&terms, &before.record.account_key)?;
                 claims.push((position.withheld, position.remaining));

@@ -12,7 +12,7 @@ use crate::meter::{Standing, end};
 use crate::sales::Sales;
 use crate::webhook::EventType;
 use turnpike_catalog::usage::{Gaps, SeatId, Terms};
-use turnpike_catalog::{Edit, MeasuredUsage, keys};
+use turnpike_catalog::{Edit, keys};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
 use turnpike_model::rest::UsagePlan;
 use turnpike_model::rest::usage::{Record, Window};
@@ -109,7 +109,7 @@ impl Sales {
                 continue;
             };
             if !account.record.plans.contains_key(id) {
-                // Releases before 0.4.0 made no entry for a subscription from an AWS operation.
+                // A stored customer may lack the entry of a plan that an AWS operation has added.
                 account.record.plans.insert(id.clone(), Default::default());
                 edit = account.save(edit);
             } else if !self
@@ -146,15 +146,9 @@ impl Sales {
         keys: &[ApiKeyId],
         days: Window,
     ) -> Result<()> {
-        let MeasuredUsage { records, gaps } = self.catalog.measure_usage(plan, keys, days).await?;
-        if gaps.may_include_leases {
-            return Ok(());
-        }
+        let records = self.catalog.measure_usage(plan, keys, days).await?.records;
         let mut edit = Edit::new();
-        for ((mut account, mut record), key) in accounts.into_iter().zip(records).zip(keys) {
-            let held =
-                gaps.silent.iter().filter_map(|it| self.catalog.held_by(*it, &plan.id, key, days));
-            record.correct(days.last, 0_i64.saturating_sub_unsigned(held.sum()));
+        for (mut account, record) in accounts.into_iter().zip(records) {
             let confirmed = self.reached(&account, plan, terms, &record, days)?;
             for Reached { period, percent, standing } in &confirmed {
                 let data = json!({

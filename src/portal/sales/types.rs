@@ -25,7 +25,7 @@ pub struct Settings {
     pub webhook: Option<Webhook>,
 }
 
-/// The settings of a portal that an earlier release created. New portals store their own.
+/// The settings of a portal that has none stored. New portals store their own.
 impl Default for Settings {
     fn default() -> Self {
         Self {
@@ -48,8 +48,8 @@ pub struct Provider {
     pub client_id: String,
     /// Whether the client has a secret.
     pub has_secret: bool,
-    /// Whether sign-ins request the scope `profile`. Clients that were registered for a release
-    /// before 0.4.0 may not be allowed to.
+    /// Whether sign-ins request the scope `profile`. The client of a stored provider without this
+    /// member may not be allowed to.
     #[serde(default)]
     pub requests_profile: bool,
 }
@@ -108,7 +108,7 @@ pub const CHECKOUT_PLACEHOLDERS: [&str; 4] = ["{portal}", "{plan}", "{customer}"
 /// The time in which a subscription was active.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Period {
-    /// The start. It is unknown for some subscriptions from before 0.4.0.
+    /// The start. Some stored subscriptions lack it.
     pub start: Option<i64>,
     /// The end, unless the subscription is still active.
     pub end: Option<i64>,

@@ -87,7 +87,7 @@ impl Directory {
         let known: HashMap<_, _> = previous.sites.iter().map(|it| (&it.release.id, it)).collect();
         let mut hosts = Hosts::default();
         for portal in documents.list(&keys::portals())?.into_iter().map(|it| it.value) {
-            // A node of an earlier release disables a portal without removing its site.
+            // A disabled portal may still have a stored site, which must not be served.
             let live = portal.is_published.then_some(Slot::Live);
             for slot in live.into_iter().chain([Slot::Preview]) {
                 let state = documents.get(&keys::portal_site(&portal.id, slot))?;

@@ -8,6 +8,7 @@ use time::Date;
 
 use super::seats::SeatId;
 use super::terms::{Terms, date_of};
+use crate::migrations::usage::Deduction;
 use crate::{Document, Documents, Edit, Error, Stored, keys};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
 use turnpike_model::rest::Usage;
@@ -36,9 +37,15 @@ pub struct Lease {
     pub amount: u64,
     /// The last day of the lease, in days since 1970.
     pub until: u32,
-    /// The day from whose grant the amount is deducted, so that nodes before 0.5.0 respect it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub deducted: Option<u32>,
+    #[serde(flatten)]
+    pub(crate) deduction: Deduction,
+}
+
+impl Lease {
+    /// A lease of an amount up to and including the day `until`.
+    pub fn new(amount: u64, until: u32) -> Self {
+        Self { amount, until, deduction: Deduction::default() }
+    }
 }
 
 /// The state of a key's quota.
@@ -136,9 +143,7 @@ impl Account {
         }
         let (mut claimed, mut withheld) = terms.sums;
         for (seat, lease) in &self.leases().seats {
-            if lease.deducted.is_some_and(|day| (terms.first_day..=terms.today).contains(&day)) {
-                remaining += i128::from(lease.amount);
-            }
+            remaining += i128::from(lease.deducted_in(terms.elapsed));
             if let Some(share) = terms.shares.get(seat) {
                 let difference = i128::from(self.claim(terms, *seat)) - i128::from(share.allowance);
                 claimed += difference;
@@ -182,11 +187,9 @@ impl Account {
         if former == lease {
             return Ok(());
         }
-        for (lease, sign) in [(former, 1), (lease, -1)] {
-            if let Some(Lease { amount, deducted: Some(day), .. }) = lease {
-                let granted = &mut self.day_mut(documents, day)?.granted;
-                *granted = granted.saturating_add(sign * i64::try_from(amount).unwrap_or(i64::MAX));
-            }
+        for (day, change) in Deduction::changes(former, lease) {
+            let granted = &mut self.day_mut(documents, day)?.granted;
+            *granted = granted.saturating_add(change);
         }
         match lease {
             Some(lease) => self.leases.change().seats.insert(seat, lease),
@@ -208,7 +211,7 @@ impl Account {
         documents: &Documents<'_>,
         terms: &Terms,
     ) -> Result<(), Error> {
-        let nothing = Lease { amount: 0, until: terms.last_day, deducted: None };
+        let nothing = Lease::new(0, terms.last_day);
         for (seat, _) in terms.shares.iter().filter(|(_, share)| share.is_lost) {
             if self.claim(terms, *seat) > 0 {
                 self.set_lease(documents, *seat, Some(nothing))?;

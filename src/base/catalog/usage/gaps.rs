@@ -20,10 +20,6 @@ pub struct Gaps {
     pub lost: BTreeSet<NodeId>,
     /// Whether this node may lack commits, because it cannot reach a majority.
     pub is_stale: bool,
-    /// The members before 0.5.0 that responded. They cannot report on request.
-    pub old: Vec<NodeId>,
-    /// Whether the old members kept changing their leases during the measurement.
-    pub may_include_leases: bool,
 }
 
 impl Gaps {
@@ -42,9 +38,6 @@ impl Gaps {
             let named = Vec::from_iter(nodes.iter().take(MAX_NAMED));
             let more = if nodes.len() > MAX_NAMED { " and others" } else { "" };
             reasons += &format!(" Nodes {named:?}{more} {reason}.");
-        }
-        if self.may_include_leases {
-            reasons += " Nodes before 0.5.0 were busy, so it may also be too high; try again.";
         }
         if self.is_stale {
             reasons += " This node cannot reach a majority; check `turnpike cluster status`.";

@@ -6,14 +6,19 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use turnpike_cluster::{MemberState, Message, NodeId};
 
-use super::{Account, Gaps, Leases, Position, Receipt, Seats, Terms, date_of, day_of};
+use super::{Account, Gaps, Leases, Position, Receipt, Seats, Terms, day_of};
+use crate::migrations::{self, quota_tokens};
 use crate::{Catalog, Documents, Error, keys};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
 use turnpike_model::rest::UsagePlan;
-use turnpike_model::rest::usage::{Record, Window, month};
+use turnpike_model::rest::usage::{Record, Window, date};
 
 /// Time that a node has to report the counts of some keys.
 const REPORT_TIMEOUT: Duration = Duration::from_millis(1500);
+/// Time that a node has to report all its counts for a backup.
+const BACKUP_TIMEOUT: Duration = Duration::from_secs(10);
+/// The time that covers every running quota period.
+const LONGEST_PERIOD: time::Duration = time::Duration::days(31);
 /// Further time for the node's reply.
 const REPLY_TIMEOUT: Duration = Duration::from_millis(500);
 /// Maximum duration of an [`AskPause`]. Requests near a quota's limit wait during the pause.
@@ -36,14 +41,8 @@ impl Documents<'_> {
             months
                 .extend(self.get(&keys::usage(&plan.id, key, month))?.map(|it| (month, it.value)));
         }
-        let leases = self.get::<Leases>(&keys::leases(&plan.id, key))?;
-        for lease in leases.iter().flat_map(|it| it.value.seats.values()) {
-            if let Some(date) = lease.deducted.map(date_of)
-                && let Some(usage) = months.get_mut(&month(date))
-            {
-                let granted = &mut usage.days.entry(date.day()).or_default().granted;
-                *granted = granted.saturating_add_unsigned(lease.amount);
-            }
+        if let Some(leases) = self.get::<Leases>(&keys::leases(&plan.id, key))? {
+            migrations::usage::add_back(&leases.value, &mut months);
         }
         Ok(Record::new(months))
     }
@@ -67,7 +66,7 @@ impl Documents<'_> {
 }
 
 /// Asks a node to report its counts now: those of some keys in a plan, or all. The reply says whether
-/// everything that it had admitted for them before is committed. Nodes before 0.5.0 do not know it.
+/// everything that it had admitted for them before is committed.
 #[derive(Serialize, Deserialize)]
 pub struct AskReport {
     /// The plan and its keys. An empty list stands for the keys that have just left their plans.
@@ -100,34 +99,31 @@ impl Catalog {
     ) -> Result<MeasuredUsage, Error> {
         let only = Some((plan.id.clone(), keys.to_vec()));
         let message = AskReport { only, within: REPORT_TIMEOUT + self.allowance() };
-        self.read_usage(plan, keys, days, self.collect_reports(&message, days).await?).await
+        let gaps = self.collect_reports(&message, days).await?;
+        let records = keys.iter().map(|key| self.read(|all| all.usage(plan, key, days)));
+        Ok(MeasuredUsage { records: records.collect::<Result<_, _>>()?, gaps })
     }
 
-    /// Reads the usage after [`Catalog::collect_reports`].
-    pub(super) async fn read_usage(
+    /// Makes all nodes report. Returns the encoded documents that a backup has to replace, and the gaps
+    /// in its usage. `now` is in seconds since 1970.
+    pub async fn usage_for_backup(
         &self,
-        plan: &UsagePlan,
-        keys: &[ApiKeyId],
-        days: Window,
-        gaps: Gaps,
-    ) -> Result<MeasuredUsage, Error> {
-        let records = keys.iter().map(|key| self.read(|all| all.usage(plan, key, days)));
-        let mut measured = MeasuredUsage { records: records.collect::<Result<_, _>>()?, gaps };
-        self.apply_balances(plan, keys, days, &mut measured).await?;
-        Ok(measured)
+        now: i64,
+    ) -> Result<(Vec<(String, Vec<u8>)>, Gaps), Error> {
+        let last = date(self.quota_time(now)?);
+        let days = Window { first: last.saturating_sub(LONGEST_PERIOD), last };
+        let message = AskReport { only: None, within: BACKUP_TIMEOUT };
+        let gaps = self.collect_reports(&message, days).await?;
+        Ok((migrations::usage::for_backup(self).await, gaps))
     }
 
     /// Makes all members report, and waits until this node has their commits.
-    pub(super) async fn collect_reports(
-        &self,
-        message: &AskReport,
-        days: Window,
-    ) -> Result<Gaps, Error> {
+    async fn collect_reports(&self, message: &AskReport, days: Window) -> Result<Gaps, Error> {
         let (members, within) = (self.cluster.member_ids(), message.within + REPLY_TIMEOUT);
         let replies = self.cluster.ask_each(&members, message, within).await;
         // `Catalog::fresh` could reuse a check from before the reports.
         let is_stale = self.cluster.fresh().await.is_err();
-        let mut gaps = Gaps { old: replies.outdated(), is_stale, ..Gaps::default() };
+        let mut gaps = Gaps { is_stale, ..Gaps::default() };
         gaps.late.extend(replies.found.iter().filter(|(_, is_done)| !is_done).map(|it| it.0));
         let mut seated = Vec::new();
         for seat in self.seats()?.0.into_values().filter(|seat| seat.day <= day_of(days.last)) {
@@ -138,10 +134,12 @@ impl Catalog {
                 _ => drop(gaps.lost.insert(seat.node)),
             }
         }
-        let silent = replies.silent().into_iter().filter(|node| !gaps.old.contains(node));
-        gaps.silent = silent
-            .filter(|it| seated.contains(it) || !self.has_ended(*it) || self.is_old(*it))
-            .collect();
+        let may_have_counts = |node: &NodeId| {
+            seated.contains(node)
+                || !self.has_ended(*node)
+                || quota_tokens::may_have_file(self, *node)
+        };
+        gaps.silent = replies.silent().into_iter().filter(may_have_counts).collect();
         Ok(gaps)
     }
 
@@ -159,7 +157,7 @@ impl Catalog {
             let receipt = self.get::<Receipt>(&keys::receipt(id))?;
             busy.extend(receipt.filter(|it| it.value.is_busy).map(|_| seat.node));
         }
-        let holds = |node| keys.iter().any(|key| self.held_by(node, plan, key, days).is_some());
+        let holds = |node| quota_tokens::may_hold(self, node, plan, keys, days);
         let silent = gaps.silent.iter().copied();
         Ok(silent.filter(|it| !self.has_ended(*it) || busy.contains(it) || holds(*it)).collect())
     }

@@ -2,16 +2,13 @@
 //! permissions never are. `gateway/traffic/usage/quota/mod.rs` states the rules.
 
 mod account;
-mod backup;
 mod gaps;
 mod measure;
-mod old_members;
 mod seats;
 mod terms;
 
 pub use account::{Account, Lease, Leases, Position};
 pub use gaps::{Gaps, INCOMPLETE};
 pub use measure::{AskPause, AskReport, MeasuredUsage};
-pub use old_members::QuotaBalance;
 pub use seats::{Allowances, Receipt, Seat, SeatId, Seats};
 pub use terms::{ALLOWANCE_DIVISOR, Terms, date_of, day_of};

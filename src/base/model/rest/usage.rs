@@ -18,20 +18,12 @@ const SECONDS_OF_DAY: i64 = 86_400;
 pub struct Usage {
     /// Day of the month → usage; days without usage are absent.
     pub days: BTreeMap<u8, Day>,
-    /// The number of each node's latest batch of usage, by node ID. Only nodes before 0.5.0 use this
-    /// field and the next two.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub posted: BTreeMap<u64, u64>,
-    /// The same for leases.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub leased: BTreeMap<u64, u64>,
-    /// The tokens that each node had after its latest lease or return: the maximum that is lost if
-    /// it has crashed since.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub held: BTreeMap<u64, u64>,
     /// The threshold of the quota that was reported last.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub crossed: Option<Crossed>,
+    /// All other members of the stored document. Writers keep them for the catalog's migrations.
+    #[serde(flatten)]
+    pub others: serde_json::Map<String, serde_json::Value>,
 }
 
 /// A threshold of a quota that was exceeded and reported to operators.
@@ -48,7 +40,7 @@ pub struct Crossed {
 /// The usage of one day.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Day {
-    /// Requests that were admitted. Nodes before 0.5.0 also add the tokens that they lease.
+    /// Requests that were admitted.
     pub used: u64,
     /// Requests added to the quota of the period that contains this day; negative if some were
     /// removed.
@@ -169,13 +161,6 @@ impl Record {
     pub fn day(&self, day: Date) -> Day {
         let month = self.0.get(&month(day));
         month.and_then(|month| month.days.get(&day.day())).copied().unwrap_or_default()
-    }
-
-    /// Changes the usage of a day by this amount.
-    pub fn correct(&mut self, day: Date, change: i64) {
-        let used =
-            &mut self.0.entry(month(day)).or_default().days.entry(day.day()).or_default().used;
-        *used = used.saturating_add_signed(change);
     }
 
     /// The sums of usage and grants in a period.

@@ -107,9 +107,7 @@ impl Target<'_> {
         let mut measured = catalog.measure_usage(&plan.value, only, days).await?;
         let mut told = pair(Some(&quota), &measured.records.pop().unwrap_or_default(), today);
         if let Some(remaining) = remaining {
-            let granted = self.grant(&measured.gaps.old, &id, &key, days, remaining).await;
-            catalog.resume_leases(measured.gaps.old.clone(), &id, &key);
-            self.control.settle(granted?).await;
+            self.control.settle(self.grant(&id, &key, days, remaining).await?).await;
             told.1 = i64::try_from(remaining).unwrap_or(i64::MAX);
             let terms = catalog.terms(&plan.value, &measured.gaps)?;
             if let withheld @ 1.. = catalog.position(&terms, &key)?.withheld {
@@ -125,10 +123,9 @@ impl Target<'_> {
         Ok(Answer::json(200, members(&id, days, values)))
     }
 
-    /// Commits the grant that leaves `remaining` requests. `old` lists the members before 0.5.0.
+    /// Commits the grant that leaves `remaining` requests.
     async fn grant(
         &self,
-        old: &[u64],
         id: &UsagePlanId,
         key: &ApiKeyId,
         today: Window,
@@ -148,7 +145,7 @@ impl Target<'_> {
         };
         for _ in 0..GRANT_ATTEMPTS {
             let (catalog, start) = (&self.control.catalog, Instant::now());
-            catalog.reclaim_leases_of(old, id, key).await?;
+            catalog.fresh().await?;
             match self.commit(self.read(edit)?).await {
                 Err(Error::Overtaken) => catalog.pause_reports(start.elapsed()).await,
                 result => return result,

@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use turnpike_cluster::{MemberState, Message, NodeId, RosterEntry};
+use turnpike_cluster::{MemberState, Message, NodeId};
 
 use super::days::calendar::Reading;
 use super::days::clocks::{ClockReplies, Offset};
@@ -16,16 +16,12 @@ use super::quota::journal::JournalFile;
 use super::quota::ledger::Ledger;
 use super::rates::rate_limiter::RateLimiter;
 use super::report::Report;
-use turnpike_catalog::usage::Allowances;
-use turnpike_catalog::{Catalog, Documents, Edit, Error, Feature, keys};
-use turnpike_model::id::{ApiKeyId, UsagePlanId};
+use turnpike_catalog::{Catalog, Documents, Edit, Error};
 
 /// Timeout for a reply that needs no commit.
 const REPLY_TIMEOUT: Duration = Duration::from_millis(500);
 /// Time that the leader has for a report, and for each of its lines.
 const REPORT_TIMEOUT: (Duration, Duration) = (Duration::from_secs(1), Duration::from_millis(1));
-/// Number of plans in which a node looks for allowances.
-const SAMPLED_PLANS: usize = 100;
 
 /// The ledger of a running node.
 pub(crate) type ClusterLedger = Ledger<ClusterHost, JournalFile>;
@@ -33,17 +29,8 @@ pub(crate) type ClusterLedger = Ledger<ClusterHost, JournalFile>;
 pub(crate) struct ClusterHost {
     pub(crate) catalog: Catalog,
     pub(crate) limiter: RateLimiter,
-    /// The last result of [`Host::members`].
-    members: Mutex<Members>,
-}
-
-/// Asks a node to give up its tokens of a key, in the terms of 0.4.0. The reply says whether it had any.
-#[derive(Serialize, Deserialize)]
-pub(super) struct RecallTokens(pub(super) UsagePlanId, pub(super) ApiKeyId);
-
-impl Message for RecallTokens {
-    const NAME: &'static str = "usage/tokens";
-    type Reply = bool;
+    /// The last value of [`Members::down`].
+    down: Mutex<Vec<NodeId>>,
 }
 
 /// Asks a node to report its counts and to give up its seat, because it is about to be removed.
@@ -67,11 +54,7 @@ impl Message for AskClock {
 
 impl ClusterHost {
     pub(super) fn new(catalog: Catalog) -> Self {
-        Self {
-            limiter: RateLimiter::new(catalog.cluster()),
-            catalog,
-            members: Mutex::new(Members { is_mixed: true, ..Members::default() }),
-        }
+        Self { limiter: RateLimiter::new(catalog.cluster()), catalog, down: Mutex::default() }
     }
 }
 
@@ -82,29 +65,16 @@ impl Host for ClusterHost {
 
     fn members(&self) -> Members {
         let (roster, leader) = (self.catalog.cluster().roster(), self.catalog.cluster().leader());
-        let mut known = self.members.lock();
-        // Every joining member has an assumed release for a moment, which must not end all allowances.
-        // A failed join keeps that release, so a starting node asks whether allowances were in use.
-        let is_assumed = |it: &RosterEntry| it.is_release_assumed;
-        let was_mixed = known.is_mixed
-            && !(roster.members().iter().any(is_assumed) && self.read(has_allowances));
-        let is_old = |it: &RosterEntry| {
-            !Feature::USAGE_REPORTS.is_known_to(it) && (was_mixed || !it.is_release_assumed)
-        };
         let has_majority = leader.is_some() && roster.has_majority();
-        let down =
-            roster.members().iter().filter(|it| it.state != MemberState::Serving || is_old(it));
-        *known = Members {
+        let mut down = self.down.lock();
+        let absent = roster.members().iter().filter(|it| it.state != MemberState::Serving);
+        *down = absent.map(|it| it.id).filter(|it| has_majority || down.contains(it)).collect();
+        Members {
             all: roster.members().iter().map(|member| member.id).collect(),
-            down: down
-                .map(|it| it.id)
-                .filter(|it| has_majority || known.down.contains(it))
-                .collect(),
+            down: down.clone(),
             leader,
             is_voter: roster.get(self.node()).is_some_and(|own| own.is_voter),
-            is_mixed: roster.members().iter().any(is_old),
-        };
-        known.clone()
+        }
     }
 
     fn random(&self) -> u64 {
@@ -131,29 +101,6 @@ impl Host for ClusterHost {
         let within = REPORT_TIMEOUT.0 + REPORT_TIMEOUT.1 * report.lines.len() as u32 + self.delay();
         self.catalog.cluster().ask_each(&[to], report, within).await.found.len() == 1
     }
-
-    async fn recall(&self, plan: &UsagePlanId, key: &ApiKeyId) -> bool {
-        let (cluster, message) = (self.catalog.cluster(), RecallTokens(plan.clone(), key.clone()));
-        let roster = cluster.roster();
-        let old = roster
-            .members()
-            .iter()
-            .filter(|it| !Feature::USAGE_REPORTS.is_known_to(it))
-            .map(|it| it.id);
-        cluster
-            .ask_each(&Vec::from_iter(old), &message, REPLY_TIMEOUT)
-            .await
-            .into_values()
-            .any(|it| it)
-    }
-}
-
-/// Whether a node has had allowances, which it takes only if no member runs a release before 0.5.0.
-fn has_allowances(documents: &Documents<'_>) -> bool {
-    documents.piece(&keys::usage_plans(), None, SAMPLED_PLANS).iter().any(|plan| {
-        let found = documents.get::<Allowances>(&keys::allowances(&UsagePlanId::new(plan.name())));
-        found.ok().flatten().is_some_and(|it| !it.value.0.is_empty())
-    })
 }
 
 impl Voters for ClusterHost {

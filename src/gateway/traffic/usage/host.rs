@@ -6,7 +6,6 @@ use turnpike_cluster::NodeId;
 
 use super::report::Report;
 use turnpike_catalog::{Documents, Edit, Error, keys};
-use turnpike_model::id::{ApiKeyId, UsagePlanId};
 
 /// The members, as one node sees them.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -19,8 +18,6 @@ pub(crate) struct Members {
     /// The leader, if it has a majority.
     pub(crate) leader: Option<NodeId>,
     pub(crate) is_voter: bool,
-    /// Whether a member runs a release before 0.5.0, which knows no allowances.
-    pub(crate) is_mixed: bool,
 }
 
 /// The catalog and the other nodes.
@@ -46,9 +43,6 @@ pub(crate) trait Host {
 
     /// Passes a report to another node's bookkeeper. Returns whether that has processed it.
     async fn send(&self, to: NodeId, report: &Report) -> bool;
-
-    /// Asks the nodes before 0.5.0 to return a key's tokens. Returns whether one of them did.
-    async fn recall(&self, plan: &UsagePlanId, key: &ApiKeyId) -> bool;
 }
 
 /// Whether any usage plan exists. Until then, nodes commit nothing for quotas.

@@ -7,18 +7,14 @@ use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
 use turnpike_cluster::Message;
 
-use super::cluster_host::{AskClock, ClusterLedger, PrepareRemoval, RecallTokens};
+use super::cluster_host::{AskClock, ClusterLedger, PrepareRemoval};
 use super::host::Host;
 use super::report::Report;
-use turnpike_catalog::QuotaBalance;
 use turnpike_catalog::usage::{AskPause, AskReport};
-use turnpike_model::id::{ApiKeyId, UsagePlanId};
 use turnpike_observe::tasks;
 
 /// Maximum time for which the bookkeeper pauses, and that a request for a pause waits.
 const MAX_PAUSE: Duration = Duration::from_secs(1);
-/// Time after which a node before 0.5.0 gets its reply, even if the commit is still in flight.
-const GIVE_UP_TIMEOUT: Duration = Duration::from_millis(350);
 /// Time after which a node admits requests again if its announced removal has not happened.
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -33,7 +29,7 @@ pub(super) fn respond(ledger: &Arc<ClusterLedger>) {
             Some((_, keys)) if keys.is_empty() => {
                 timeout(within, ledger.flush_urgent()).await.is_ok()
             }
-            Some((plan, keys)) => timeout(within, ledger.flush(&plan, &keys, false)).await.is_ok(),
+            Some((plan, keys)) => timeout(within, ledger.flush(&plan, &keys)).await.is_ok(),
             None => timeout(within, ledger.flush_all()).await.is_ok(),
         }
     });
@@ -60,25 +56,6 @@ pub(super) fn respond(ledger: &Arc<ClusterLedger>) {
         });
         let _ = suspended.await;
     });
-
-    // Nodes before 0.5.0 read only the counts and the grants, so this node makes those exact first.
-    handle(ledger, |ledger, RecallTokens(plan, key)| async move {
-        give_up(&ledger, &plan, &[key]).await.unwrap_or(true)
-    });
-    let own = Arc::clone(ledger);
-    ledger.host.catalog.on_return_request(move |plan, key| {
-        let ledger = Arc::clone(&own);
-        async move { give_up(&ledger, &plan, &[key]).await.is_some() }
-    });
-    let own = Arc::clone(ledger);
-    ledger.host.catalog.on_balance_request_async(move |plan, keys| {
-        let ledger = Arc::clone(&own);
-        async move {
-            let is_settled = give_up(&ledger, &plan, &keys).await.is_some();
-            let unsettled = keys.iter().filter(|_| !is_settled).map(ApiKeyId::to_string);
-            unsettled.map(|key| QuotaBalance { key, day: 0, unspent: 0, uncounted: 0 }).collect()
-        }
-    });
 }
 
 fn handle<M: Message, F>(ledger: &Arc<ClusterLedger>, handler: fn(Arc<ClusterLedger>, M) -> F)
@@ -87,9 +64,4 @@ where
 {
     let own = Arc::clone(ledger);
     ledger.host.catalog.cluster().receive(move |_, message| handler(Arc::clone(&own), message));
-}
-
-/// Reports these keys, and gives up their claims. Returns whether there were any; `None` after a timeout.
-async fn give_up(ledger: &ClusterLedger, plan: &UsagePlanId, keys: &[ApiKeyId]) -> Option<bool> {
-    timeout(GIVE_UP_TIMEOUT + ledger.host.delay(), ledger.flush(plan, keys, true)).await.ok()
 }

@@ -9,7 +9,7 @@ use actix::{Actor, Addr, Arbiter, ArbiterHandle};
 use actix_web::rt::spawn;
 use foldhash::HashMap;
 use parking_lot::Mutex;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use turnpike_cluster::NodeId;
 
 use super::actor::{Observe, Observed, PlanActor};
@@ -23,7 +23,7 @@ use super::keys::last_use::{self, KeyUses, UseTracker};
 use super::limits::Limits;
 use super::peers;
 use super::quota::journal::JournalFile;
-use super::quota::leftovers;
+use turnpike_catalog::migrations::quota_tokens::SavedTokens;
 use turnpike_catalog::{Catalog, ChangeListener, EncodedDocument, keys};
 use turnpike_model::id::{ApiId, ApiKeyId, StageName, UsagePlanId};
 use turnpike_model::rest::{HolderValue, UsagePlan};
@@ -37,8 +37,10 @@ const REFRESH_INTERVAL: Duration = Duration::from_millis(250);
 /// Interval between comparisons of clocks. They are compared with each refresh until a majority has
 /// answered, and while this node's calendar says another day than is open.
 const CLOCK_INTERVAL: Duration = Duration::from_secs(10);
-/// Time that a starting node waits for the current day, and for the return of [`leftovers`].
+/// Time that a starting node waits for the current day, and for the return of [`SavedTokens`].
 const START_TIMEOUT: Duration = Duration::from_secs(10);
+/// Delay before another attempt to return [`SavedTokens`].
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 /// Time that a removal waits for the member's counts, on a local network.
 const REMOVAL_WAIT: Duration = Duration::from_secs(5);
 
@@ -96,9 +98,8 @@ impl PlanRegistry {
         peers::respond(&ledger);
         let (reporting, own) = (Arbiter::new().handle(), Arc::clone(&ledger));
         reporting.spawn_fn(|| drop(spawn(async move { own.run().await })));
-        let (file, own) = (data.join("quota-tokens"), Arc::clone(&ledger));
-        let returning = leftovers::load(&file)
-            .map(|all| spawn(async move { leftovers::return_saved(&own.host, file, all).await }));
+        let returning = SavedTokens::load(&data)
+            .map(|saved| spawn(return_tokens(saved, ledger.host.catalog.clone())));
         let shared = Arc::new(Shared { ledger, reporting, threads, changes, plans, links, uses });
         spawn(refresh(Arc::downgrade(&shared)));
         let ledger = &shared.ledger;
@@ -295,6 +296,14 @@ impl Shared {
         if !self.ledger.host.read(|documents| documents.exists(&keys::usage_plan(id))) {
             plans.remove(id);
         }
+    }
+}
+
+/// Returns saved tokens as soon as the cluster is available.
+async fn return_tokens(saved: SavedTokens, catalog: Catalog) {
+    while let Err(error) = saved.give_back(&catalog).await {
+        job_failed!("quota-tokens", %error, "failed to return the quota tokens of the last stop");
+        sleep(RETRY_DELAY).await;
     }
 }
 

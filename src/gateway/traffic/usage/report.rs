@@ -35,8 +35,8 @@ pub(crate) struct Report {
     pub(crate) is_voter: bool,
     /// See [`Seat::day`].
     pub(crate) day: u32,
-    /// Whether leases have to be deducted from the grants, for nodes before 0.5.0.
-    pub(crate) is_mixed: bool,
+    /// See [`Lease::deducted_if`](turnpike_catalog::usage::Lease::deducted_if). This node never sets it.
+    pub(crate) needs_deduction: bool,
     /// See [`Receipt::is_busy`].
     pub(crate) is_busy: bool,
     /// Whether the node has reported everything, and gives up its seat.
@@ -118,4 +118,23 @@ pub(crate) fn last_departure(documents: &Documents<'_>) -> Option<u64> {
 /// The sum of amounts by day.
 pub(crate) fn total(counts: &[(u32, u64)]) -> u64 {
     counts.iter().fold(0, |sum, (_, amount)| sum.saturating_add(*amount))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_report_is_read_from_the_fields_that_peers_and_journals_have() {
+        let (id, absent) = ((7_u64, 8_u64), None::<u64>);
+        let flags = (true, false, false);
+        let allowances = vec![("plan", 50_u64)];
+        let lines = vec![("plan", "key", vec![(9_u32, 4_u64)], (3_u64, 1_u64, absent, 50_u64))];
+        let fields = (id, Some(id), absent, 2_u64, true, 9_u32, flags, allowances, lines);
+        let bytes = bincode::serialize(&fields).expect("encoded");
+        let report: Report = bincode::deserialize(&bytes).expect("a report");
+        assert_eq!((report.needs_deduction, report.is_busy, report.is_last), flags);
+        assert_eq!(report.lines[0].counts, [(9, 4)]);
+        assert_eq!(bincode::serialize(&report).expect("encoded"), bytes);
+    }
 }

@@ -37,8 +37,7 @@ impl EventType {
         NAMES.iter().find(|(kind, _)| *kind == self).map_or("", |(_, name)| name)
     }
 
-    /// Without a filter, a webhook gets the events that affect billing. Receivers that were written
-    /// for 0.3.0 expect a customer's first event to be about a subscription.
+    /// Without a filter, a webhook gets the events that affect billing.
     pub(super) fn passes(self, filter: Option<&[String]>) -> bool {
         match filter {
             Some(patterns) => patterns.iter().any(|pattern| matches(pattern, self.name())),

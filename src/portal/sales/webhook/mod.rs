@@ -95,7 +95,7 @@ impl Outbox {
             "emailVerified": record.owns_email,
             "name": record.name,
         });
-        // Receivers that were written for 0.3.0 read these members of every event.
+        // Every event has these members, so that a receiver can read them before it checks the type.
         data["plan"] = json!({"id": plan.map(|it| &it.id), "name": plan.map(|it| &it.name)});
         if let Some(measure) = plan.and_then(|plan| plan.measure().unless_default()) {
             data["plan"]["counts"] = measure.into();

@@ -229,7 +229,7 @@ impl<'a> Round<'a> {
             // The plan may get a quota before the node has a larger allowance for its reserves.
             let kept = need.keeps.or(account.lease(terms, seat).map(|lease| lease.amount));
             let kept = kept.filter(|it| terms.measure == Measure::Units && *it > need.allowance);
-            let lease = kept.map(|amount| Lease { amount, until: terms.last_day, deducted: None });
+            let lease = kept.map(|amount| Lease::new(amount, terms.last_day));
             return account.set_lease(documents, seat, lease);
         };
         let (position, claim) = (account.position(terms), account.claim(terms, seat));
@@ -247,8 +247,7 @@ impl<'a> Round<'a> {
             need,
         };
         let lease = renewal.next_lease().map(|amount| {
-            let deducted = (report.is_mixed && amount > 0).then_some(self.today);
-            Lease { amount, until: terms.last_day, deducted }
+            Lease::new(amount, terms.last_day).deducted_if(report.needs_deduction, self.today)
         });
         account.set_lease(documents, seat, lease)?;
         if need.wanted > 0 || !is_scarce {

@@ -10,8 +10,6 @@ const FULL_MEMBERS: usize = 50;
 const SPARE_VOTERS: u64 = 3;
 /// A lease covers this many times the reported amount.
 const GROWTH: u64 = 4;
-/// The least that a lease has to spare while no node has allowances.
-const MIN_SPARE: u64 = 16;
 
 /// The allowance that a node should have.
 ///
@@ -19,9 +17,6 @@ const MIN_SPARE: u64 = 16;
 /// `n` losses in a period, an allowance is divided by `n (n + 1)`. Any number of successive losses
 /// then adds up to less than two full allowances.
 pub(super) fn allowance(terms: &Terms, seats: &Seats, own: SeatId, members: &Members) -> u64 {
-    if members.is_mixed {
-        return 0;
-    }
     // If the plan gets a quota, the other nodes have to wait for this node's counts.
     let limit = terms.limit.unwrap_or(u64::MAX);
     let peers = seats.0.iter().filter(|(id, seat)| {
@@ -96,20 +91,6 @@ impl Renewal {
     }
 }
 
-/// The amount by which a lease exceeds what is `needed`, while a member runs a release before 0.5.0.
-/// A lost node withholds this amount together with the `waiting` part of `needed`.
-pub(super) fn spare_beside_old_nodes(
-    limit: u64,
-    needed: u64,
-    waiting: u64,
-    room: u64,
-    members: &Members,
-) -> u64 {
-    let share = room / (2 * members.all.len().max(1) as u64);
-    let most = (limit / ALLOWANCE_DIVISOR).saturating_sub(waiting);
-    needed.saturating_mul(GROWTH).max(MIN_SPARE).min(most).min(share)
-}
-
 /// Whether a lease can become an allowance again. The margin keeps it from changing back and forth.
 pub(super) fn has_room_again(available: u64, allowance: u64) -> bool {
     available / 2 >= allowance
@@ -118,14 +99,6 @@ pub(super) fn has_room_again(available: u64, allowance: u64) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_spare_amount_and_the_waiting_requests_stay_within_one_percent() {
-        for (waiting, expected) in [(1, 14), (8, 7), (15, 0), (40, 0)] {
-            let spare = spare_beside_old_nodes(1500, waiting, waiting, 1000, &Members::default());
-            assert_eq!(spare, expected, "{waiting}");
-        }
-    }
 
     #[test]
     fn a_lease_replaces_an_allowance_only_if_that_does_not_fit() {

@@ -30,6 +30,5 @@ mod bookkeeper;
 mod claims;
 pub(super) mod journal;
 pub(super) mod ledger;
-pub(super) mod leftovers;
 
 pub(super) use book::{Reserve, Slot};

@@ -8,7 +8,7 @@ use turnpike_cluster::Message;
 use super::shared_bucket::{Draw, LastLevel, SharedBucket};
 use crate::usage::limits::Rate;
 
-/// Asks a bucket's owner for tokens.
+/// The part that all draws have in common. As a message of its own, it is a [probe](Self::probe).
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct DrawTokens {
     pub(crate) bucket: String,
@@ -16,13 +16,13 @@ pub(crate) struct DrawTokens {
     pub(crate) held: u64,
     pub(crate) wanted: u64,
     pub(crate) rate: Rate,
-    /// Makes an owner before 0.5.0 keep its share without a majority, as later owners always do.
-    pub(crate) prefers_serving: bool,
+    /// No node reads this field. It keeps the position of the next one in the encoding.
+    pub(crate) padding: bool,
     /// The owner's process that tokens were drawn from last, and the level that was left.
     pub(crate) last_level: Option<(u64, LastLevel)>,
 }
 
-/// Asks for the tokens of a throttle. Nodes of 0.2.0 do not know this message.
+/// Asks for the tokens of a throttle.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct DrawThrottle {
     pub(crate) tokens: DrawTokens,
@@ -32,7 +32,7 @@ pub(crate) struct DrawThrottle {
     pub(crate) unreported: u64,
 }
 
-/// Asks for the tokens of a key's rate limit. Nodes before 0.5.0 know only [`DrawTokens`].
+/// Asks for the tokens of a key's rate limit.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct DrawRate {
     pub(crate) draw: DrawThrottle,
@@ -50,18 +50,11 @@ pub(crate) struct Drawn {
     pub(crate) process: u64,
     /// The level that is left.
     pub(crate) level: f64,
-    /// Reported requests that an owner of an earlier release had no tokens for.
-    #[serde(skip)]
-    pub(crate) unpaid: u64,
 }
 
-/// Why a draw got no response.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum DrawFailure {
-    Unreachable,
-    /// The owner's release does not know the message.
-    Unsupported,
-}
+/// A draw got no response.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Unreachable;
 
 impl Message for DrawTokens {
     const NAME: &'static str = "usage/draw";
@@ -98,7 +91,7 @@ impl DrawTokens {
             held: 0,
             wanted: 0,
             rate: Rate { per_second: 0.0, burst: 0 },
-            prefers_serving: false,
+            padding: false,
             last_level: None,
         }
     }
@@ -106,7 +99,7 @@ impl DrawTokens {
     /// Serves the request on the owner.
     pub(crate) fn serve(&self, bucket: &mut SharedBucket, visit: Visit) -> Drawn {
         let (tokens, retry_after) = bucket.draw(&self.draw(visit), visit.share, visit.now);
-        Drawn { tokens, retry_after, process: visit.process, level: bucket.level(), unpaid: 0 }
+        Drawn { tokens, retry_after, process: visit.process, level: bucket.level() }
     }
 
     fn draw(&self, visit: Visit) -> Draw {
@@ -141,24 +134,13 @@ impl DrawThrottle {
         bucket.mark_spent(visit.node, self.waiting);
         drawn
     }
-
-    /// The request for an owner that cannot deduct requests. It draws their tokens instead.
-    pub(crate) fn with_repayment(&self) -> DrawTokens {
-        DrawTokens { wanted: self.tokens.wanted + self.unreported, ..self.tokens.clone() }
-    }
-
-    /// Deducts the reported requests from the response to [`Self::with_repayment`].
-    pub(crate) fn repay(&self, drawn: Drawn) -> Drawn {
-        let paid = drawn.tokens.min(self.unreported);
-        Drawn { tokens: drawn.tokens - paid, unpaid: self.unreported - paid, ..drawn }
-    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// Nodes of earlier releases send rate and burst as fields of their own.
+    /// Messages are encoded by position, so all members must agree on these fields.
     #[test]
     fn a_rate_is_sent_as_its_fields() {
         let level = LastLevel { level: 0.5, age: Duration::from_millis(7) };
@@ -167,7 +149,7 @@ mod tests {
             held: 1,
             wanted: 2,
             rate: Rate { per_second: 2.5, burst: 9 },
-            prefers_serving: true,
+            padding: true,
             last_level: Some((3, level)),
         };
         let flat = ("plan/key/", 1_u64, 2_u64, 2.5, 9_i64, true, Some((3_u64, 0.5, level.age)));

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use super::draw_messages::{DrawFailure, DrawRate, DrawThrottle, DrawTokens, Drawn};
+use super::draw_messages::{DrawRate, DrawThrottle, DrawTokens, Drawn, Unreachable};
 use super::refill_time::RefillTime;
 use super::shared_bucket::{LastLevel, TOKEN_LIFETIME};
 use crate::usage::limits::Rate;
@@ -116,7 +116,6 @@ struct Draws {
 struct Outage {
     began: u64,
     last_failure: u64,
-    cause: DrawFailure,
 }
 
 impl LocalTokens {
@@ -233,7 +232,7 @@ impl LocalTokens {
             held: draws.tokens,
             wanted: (waiting + ahead).saturating_sub(draws.tokens),
             rate,
-            prefers_serving: true,
+            padding: false,
             last_level: self.process.map(|process| (process, LastLevel { level, age })),
         };
         DrawRate {
@@ -245,7 +244,7 @@ impl LocalTokens {
     /// Stores the result of the pending draw.
     pub(crate) fn end_draw(
         &mut self,
-        result: Result<Drawn, DrawFailure>,
+        result: Result<Drawn, Unreachable>,
         at: Moment,
         delay: Duration,
     ) {
@@ -259,12 +258,12 @@ impl LocalTokens {
         ) {
             draws.delayed_until = after(now, TOKEN_LIFETIME);
         }
-        draws.outage = result.err().map(|cause| Outage { began, last_failure: now, cause });
+        draws.outage = result.is_err().then_some(Outage { began, last_failure: now });
         let Ok(drawn) = result else {
             (draws.debt, draws.renew_below) = (0, 0);
             return;
         };
-        draws.debt = draws.debt.saturating_sub(reported) + drawn.unpaid;
+        draws.debt = draws.debt.saturating_sub(reported);
         // Tokens count from the request, but must not have expired on a very slow way back.
         draws.expires = after(draws.began, TOKEN_LIFETIME).max(after(now, TOKEN_LIFETIME / 2));
         draws.round_trip = seconds(draws.began, now);
@@ -353,9 +352,8 @@ impl Outage {
     fn decide(self, is_within_share: bool, rate: Rate, at: Moment) -> (Verdict, bool) {
         let is_retry_due = at.now >= after(self.last_failure, FALLBACK_PERIOD);
         // The owner will have at most one burst of tokens, so further requests would wait in vain.
-        let may_end_in_time = at.waiting < rate.burst.unsigned_abs()
-            && at.now < after(self.began, REQUEST_TIMEOUT)
-            && self.cause != DrawFailure::Unsupported;
+        let may_end_in_time =
+            at.waiting < rate.burst.unsigned_abs() && at.now < after(self.began, REQUEST_TIMEOUT);
         if is_within_share {
             (Verdict::Pass, is_retry_due)
         } else if may_end_in_time || is_retry_due && at.waiting == 0 {

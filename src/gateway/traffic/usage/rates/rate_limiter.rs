@@ -13,7 +13,7 @@ use tokio::time::{Instant, timeout_at};
 use turnpike_cluster::{Cluster, Message, SendError};
 
 use super::candidates::{Candidates, OwnerChoice, PASSED_OVER};
-use super::draw_messages::{DrawFailure, DrawRate, DrawThrottle, DrawTokens, Drawn, Visit};
+use super::draw_messages::{DrawRate, DrawThrottle, DrawTokens, Drawn, Unreachable, Visit};
 use super::local_tokens::{OWNER_TIMEOUT, REQUEST_TIMEOUT, Subject};
 use super::membership::Membership;
 use super::shared_bucket::SharedBucket;
@@ -22,8 +22,6 @@ use turnpike_observe::tasks;
 
 /// Interval at which idle buckets are dropped, in seconds.
 const SWEEP_INTERVAL: u64 = 10;
-/// Time for which keys draw with the message of earlier releases after an owner needed it, in seconds.
-const OLD_MESSAGE_PERIOD: u64 = 5;
 
 /// Draws tokens for this node's callers, and owns buckets for all nodes. Cheap to clone.
 #[derive(Clone)]
@@ -41,8 +39,6 @@ struct Inner {
     candidates: Mutex<Candidates>,
     /// In seconds since `started`.
     next_sweep: AtomicU64,
-    /// In seconds since `started`.
-    old_message_until: AtomicU64,
 }
 
 impl RateLimiter {
@@ -67,7 +63,6 @@ impl RateLimiter {
             candidates: Mutex::default(),
             nodes: AtomicU64::new(1),
             next_sweep: AtomicU64::new(0),
-            old_message_until: AtomicU64::new(0),
         }))
     }
 
@@ -137,22 +132,14 @@ impl Inner {
         self: &Arc<Self>,
         local: &SharedThrottle,
         ask: DrawRate,
-    ) -> Result<Drawn, DrawFailure> {
+    ) -> Result<Drawn, Unreachable> {
         // A slow owner still serves a draw that has timed out, and those tokens are lost. The draw
         // therefore waits until the owner would count as silent.
         let timeout = |owner| {
             let silence = self.cluster.silence(owner).unwrap_or(Duration::MAX);
             (REQUEST_TIMEOUT / 2).saturating_sub(silence).max(OWNER_TIMEOUT)
         };
-        let now = self.started.elapsed().as_secs();
-        if now >= self.old_message_until.load(Ordering::Relaxed) {
-            let result = self.ask(local, &ask, Self::draw_rate, timeout).await;
-            if result.err() != Some(DrawFailure::Unsupported) {
-                return result;
-            }
-            self.old_message_until.store(now + OLD_MESSAGE_PERIOD, Ordering::Relaxed);
-        }
-        Ok(ask.draw.repay(self.ask(local, &ask.draw.with_repayment(), Self::draw, timeout).await?))
+        self.ask(local, &ask, Self::draw_rate, timeout).await
     }
 
     fn refresh_membership(&self) {
@@ -179,11 +166,11 @@ impl Inner {
         ask: &M,
         serve: fn(&Self, u64, &M) -> Drawn,
         timeout: impl Fn(u64) -> Duration,
-    ) -> Result<Drawn, DrawFailure> {
+    ) -> Result<Drawn, Unreachable> {
         let members = self.membership.load().size();
         let mut has_reconnected = false;
         for _ in 0..=members {
-            let owner = self.choose_owner(local).ok_or(DrawFailure::Unreachable)?;
+            let owner = self.choose_owner(local).ok_or(Unreachable)?;
             let response = if owner == self.cluster.id() {
                 Ok(serve(self, owner, ask))
             } else if self.is_stalled_newcomer(owner).await {
@@ -200,14 +187,13 @@ impl Inner {
                 Err(error) if error.is_gone() || error.is_too_early() => {
                     self.candidates.lock().pass_over(owner);
                 }
-                Err(error) if error.is_unknown_message() => return Err(DrawFailure::Unsupported),
                 // A new connection shows whether the owner's process has ended.
                 Err(SendError::Broken(_)) if !has_reconnected => has_reconnected = true,
                 Err(_) => break,
             }
         }
         self.refresh_membership();
-        Err(DrawFailure::Unreachable)
+        Err(Unreachable)
     }
 
     /// The member to draw from. Starts the probe of a new member that should own the bucket.

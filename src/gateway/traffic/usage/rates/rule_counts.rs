@@ -31,10 +31,11 @@ const MAX_ROUND: usize = 2000;
 const MAX_RELAYED: usize = 2 * MAX_ROUND;
 /// Timeout for a message. With the pause, it limits the messages in flight.
 const SEND_TIMEOUT: Duration = Duration::from_secs(1);
-/// Time for which a node that does not know the message receives no other.
+/// Time for which a starting node that has rejected a message receives no other. If that node is a
+/// relay, another one takes its place meanwhile.
 const REJECTION_PAUSE: Duration = Duration::from_secs(2);
 
-/// Reports, each with the node that counted its requests. Nodes of 0.2.0 do not know this message.
+/// Reports, each with the node that counted its requests.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct RuleCounts {
     reports: Arc<[(u64, RateReport)]>,
@@ -65,7 +66,7 @@ pub(crate) struct View {
 pub(crate) trait Network {
     /// The current membership. No other node is queried.
     fn view(&self) -> View;
-    /// Whether a node is expected to know the message.
+    /// Whether a node is expected to accept the message.
     fn accepts(&self, node: u64) -> bool;
     /// Sends a message without waiting for the result.
     fn send(&self, to: u64, counts: RuleCounts);

@@ -9,7 +9,7 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout};
 
-use super::draw_messages::{DrawFailure, DrawRate, Drawn};
+use super::draw_messages::{DrawRate, Drawn, Unreachable};
 use super::local_tokens::{
     LocalTokens, Moment, REQUEST_TIMEOUT, RETRY_DELAY, Shortage, Subject, Verdict,
 };
@@ -49,7 +49,7 @@ pub(crate) struct SharedThrottle {
 /// A draw in progress. Dropping it stores the result and wakes the waiting requests.
 pub(crate) struct PendingDraw {
     pub(crate) throttle: Arc<SharedThrottle>,
-    result: Result<Drawn, DrawFailure>,
+    result: Result<Drawn, Unreachable>,
     began: Moment,
     usual_delay: Duration,
 }
@@ -113,7 +113,7 @@ impl SharedThrottle {
         let usual_delay = owners.usual_delay();
         let ask = local.begin_draw(&self.bucket, at, usual_delay);
         drop(local);
-        let (throttle, result) = (Arc::clone(self), Err(DrawFailure::Unreachable));
+        let (throttle, result) = (Arc::clone(self), Err(Unreachable));
         owners.start_draw(PendingDraw { throttle, result, began: at, usual_delay }, ask);
     }
 
@@ -156,13 +156,13 @@ impl SharedThrottle {
 
 impl PendingDraw {
     /// Ends the draw with the owner's response.
-    pub(crate) fn end(mut self, owners: &impl Owners, result: Result<Drawn, DrawFailure>) {
+    pub(crate) fn end(mut self, owners: &impl Owners, result: Result<Drawn, Unreachable>) {
         self.result = result;
         let throttle = Arc::clone(&self.throttle);
         drop(self);
         // Credit that was used meanwhile is reported now. Later, it would burden a refilled bucket.
         let local = throttle.local.lock();
-        if result.is_ok_and(|drawn| drawn.unpaid == 0) && local.has_unreported_debt() {
+        if result.is_ok() && local.has_unreported_debt() {
             throttle.draw(owners, local, throttle.moment(owners));
         }
     }

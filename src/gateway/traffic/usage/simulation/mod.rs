@@ -33,7 +33,7 @@ const SEEDS: u64 = 100;
 /// Number of bursts of requests in a run, unless `TURNPIKE_SIMULATION_STEPS` sets another.
 const STEPS: u64 = 120;
 /// Number of kinds of events that [`World::note`] is called with.
-const EVENTS: usize = 31;
+const EVENTS: usize = 30;
 const SECOND: Duration = Duration::from_secs(1);
 /// Simulated time within which a run has to end.
 const TIMEOUT: Duration = Duration::from_secs(3600);
@@ -72,7 +72,7 @@ fn a_seed_repeats_its_run() {
 #[test]
 fn successive_losses_of_learners_take_less_than_two_percent_from_an_idle_key() {
     simulate(async {
-        let world = &World::new(0, false);
+        let world = &World::new(0);
         sleep(20 * SECOND).await;
         heal(world).await;
         for _ in 0..12 {
@@ -105,7 +105,7 @@ fn simulate<T>(run: impl Future<Output = T>) -> T {
 }
 
 async fn run(seed: u64, measure: Measure) -> BTreeMap<&'static str, u64> {
-    let world = &World::counting(measure, seed, seed % 7 == 3);
+    let world = &World::counting(measure, seed);
     heal(world).await;
     world.oracle.borrow_mut().were_down.clear();
     // The kinds of faults: only operators' changes, also those that lose nothing, or all.
@@ -146,10 +146,7 @@ fn demand(world: &World) {
     let (key, nodes) = (world.pick(&KEYS[..4]), world.serving());
     let (count, most) = world.pick(&[(1, 1), (2, 1), (3, 2), (8, 1), (1, 12), (3, 30)]);
     let amounts = Vec::from_iter((0..count).map(|_| 1 + world.below(most)));
-    if let Some(old) = world.rules().old.filter(|id| world.has_majority(*id) && world.below(3) == 0)
-    {
-        world.request_of_old(old, key, amounts.iter().sum());
-    } else if !nodes.is_empty() {
+    if !nodes.is_empty() {
         let patience = if world.is_stormy.get() { 3 * SECOND } else { TIMEOUT };
         world.pick(&nodes).burst(key, amounts, world.pick(&[SECOND / 100, patience, patience]));
     }
@@ -163,9 +160,8 @@ fn disturb(world: &Rc<World>, id: u64, kind: u64) -> Option<&'static str> {
         0 | 1 => ("plan change", world.change_plan(key)),
         2 => ("grant", world.grant(key)),
         3 => ("wrong clock", node?.set_clock()),
-        4 => ("flush", node?.flush(key, world.below(2) == 0)),
+        4 => ("flush", node?.flush(key)),
         5 if world.disks.borrow().len() < 7 => ("new member", _ = add_learner(world)),
-        6..=8 if disk.is_none() => ("upgrade", world.decide(Edit::new(), |it| it.old = None)),
         6..=8 => ("kill", node?.kill()),
         9 | 10 if world.below(3) == 0 => ("failed removal", node?.suspend()),
         9 | 10 => ("signal", node.filter(|it| it.is_serving.get())?.stop()),
@@ -207,7 +203,7 @@ fn remove(world: &World, id: u64) {
 }
 
 fn repair(world: &Rc<World>, id: u64) {
-    if world.node(id).is_none() && world.rules().old != Some(id) {
+    if world.node(id).is_none() {
         return Node::start(world, id);
     }
     world.cut_off.borrow_mut().remove(&id);
@@ -239,16 +235,14 @@ fn check_bills(world: &World) {
 /// Checks that requests far from the limit do not wait, and do not cause commits.
 async fn check_calm(world: &World) {
     let (nodes, before) = (world.serving(), world.log.borrow().len());
-    if world.rules().old.is_none() {
-        for _ in 0..40 {
-            let start = Instant::now();
-            let _ = world.pick(&nodes).burst(FAR, vec![1], TIMEOUT).await;
-            assert!(start.elapsed().is_zero(), "a request has waited far from its limit");
-            sleep(SECOND / 40).await;
-        }
-        let commits = world.log.borrow().len() - before;
-        assert!(commits <= 3 * nodes.len(), "too many commits: {commits} in a second");
+    for _ in 0..40 {
+        let start = Instant::now();
+        let _ = world.pick(&nodes).burst(FAR, vec![1], TIMEOUT).await;
+        assert!(start.elapsed().is_zero(), "a request has waited far from its limit");
+        sleep(SECOND / 40).await;
     }
+    let commits = world.log.borrow().len() - before;
+    assert!(commits <= 3 * nodes.len(), "too many commits: {commits} in a second");
 }
 
 /// Sends competing requests of decreasing amounts until the quota has nothing left.

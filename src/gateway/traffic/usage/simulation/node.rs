@@ -28,7 +28,6 @@ use crate::usage::quota::journal::{Journal, Recovered};
 use crate::usage::quota::ledger::{Denied, Ledger};
 use crate::usage::report::Report;
 use turnpike_catalog::{Documents, Edit, Error, TestCatalog};
-use turnpike_model::id::{ApiKeyId, UsagePlanId};
 use turnpike_model::rest::Measure;
 use turnpike_observe::clock::Clock;
 
@@ -218,9 +217,9 @@ impl Node {
         }
     }
 
-    pub(super) fn flush(self: &Rc<Self>, key: Key, gives_up: bool) {
+    pub(super) fn flush(self: &Rc<Self>, key: Key) {
         let (plan, key) = names(key);
-        self.spawn(async move |node| node.ledger.flush(&plan, &[key], gives_up).await);
+        self.spawn(async move |node| node.ledger.flush(&plan, &[key]).await);
     }
 
     /// Sends requests in one turn of the event loop. Their callers leave after `patience`.
@@ -355,13 +354,7 @@ impl Host for Link {
         }
         let down = self.down.borrow().clone();
         world.oracle.borrow_mut().were_down.extend(&down);
-        Members {
-            all,
-            down,
-            leader,
-            is_voter: self.id <= world.voters,
-            is_mixed: rules.old.is_some(),
-        }
+        Members { all, down, leader, is_voter: self.id <= world.voters }
     }
 
     fn random(&self) -> u64 {
@@ -394,15 +387,15 @@ impl Host for Link {
 
     async fn send(&self, to: u64, report: &Report) -> bool {
         let Some(node) = self.travel().await.ok().and(self.world.node(to)) else { return false };
+        let needs_deduction = self.world.has_deductions && self.world.below(2) == 0;
+        if needs_deduction {
+            self.world.note("deduction");
+        }
+        let report = Report { needs_deduction, ..report.clone() };
         self.world.disks.borrow()[&self.id].borrow_mut().sent.push(report.clone());
-        let reply = node.receive(vec![report.clone()]);
+        let reply = node.receive(vec![report]);
         matches!(timeout(Duration::from_secs(1), reply).await, Ok(Ok(())))
             && self.travel().await.is_ok()
-    }
-
-    async fn recall(&self, plan: &UsagePlanId, key: &ApiKeyId) -> bool {
-        let key = KEYS.into_iter().find(|it| names(*it) == (plan.clone(), key.clone()));
-        self.travel().await.is_ok() && self.world.return_tokens(key.expect("a known key"))
     }
 }
 

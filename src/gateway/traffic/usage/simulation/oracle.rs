@@ -20,8 +20,6 @@ pub(super) struct Rules {
     pub(super) quotas: [Option<(u64, QuotaPeriod)>; 3],
     pub(super) grants: Vec<(Key, u32, i64)>,
     pub(super) members: Vec<u64>,
-    /// The member that runs 0.4.0.
-    pub(super) old: Option<u64>,
 }
 
 /// The role of an admitted amount.
@@ -133,8 +131,7 @@ impl Oracle {
         let so_far = self.rules(0, seen.1);
         let highest = so_far.iter().map(|it| limit(it).unwrap_or(u64::MAX)).fold(0, u64::max);
         let is_unannounced = known.iter().any(|it| limit(it).is_none())
-            && (self.started_alone.contains(&node)
-                || so_far.iter().any(|it| limit(it).is_some() || it.old.is_some()));
+            && (self.started_alone.contains(&node) || so_far.iter().any(|it| limit(it).is_some()));
         let origin = Origin { entry, node, days, highest, is_unannounced };
         *self.admitted.entry(key).or_default().entry(origin).or_default() += amount;
         // A lowered quota applies to a node from the moment when the node learns of it.

@@ -38,8 +38,8 @@ enum Fault {
     None,
     /// Node 0 and the other nodes cannot reach each other.
     CutOff,
-    /// Node 0 runs a release without the message.
-    OldRelease,
+    /// Node 0 is still starting, and rejects the message.
+    Starting,
 }
 
 struct Node {
@@ -74,7 +74,7 @@ impl Network for Link {
     }
 
     fn accepts(&self, node: u64) -> bool {
-        self.0.fault != Fault::OldRelease || node != 0
+        self.0.fault != Fault::Starting || node != 0
     }
 
     fn send(&self, to: u64, counts: RuleCounts) {
@@ -207,7 +207,7 @@ fn a_burst_overshoots_by_the_requests_of_one_exchange() {
 
 #[test]
 fn every_node_blocks_and_lists_a_caller_that_it_has_never_seen() {
-    for (nodes, fault) in [(3, Fault::None), (3, Fault::OldRelease), (30, Fault::OldRelease)] {
+    for (nodes, fault) in [(3, Fault::None), (3, Fault::Starting), (30, Fault::Starting)] {
         simulate(async {
             let (world, rule) = (World::start(nodes, fault).await, rule(10, 60));
             assert_eq!(world.offer(&rule, &[1, 2], 12, 200).await, 10);

@@ -236,8 +236,4 @@ impl Host for (u64, Rc<Cluster>) {
         leader.receive(report.clone()).await;
         true
     }
-
-    async fn recall(&self, _: &UsagePlanId, _: &ApiKeyId) -> bool {
-        false
-    }
 }

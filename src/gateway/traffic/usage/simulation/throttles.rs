@@ -14,7 +14,7 @@ use tokio::task::{LocalSet, spawn_local};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::usage::limits::Rate;
-use crate::usage::rates::draw_messages::{DrawFailure, DrawRate, Drawn, Visit};
+use crate::usage::rates::draw_messages::{DrawRate, Drawn, Unreachable, Visit};
 use crate::usage::rates::local_tokens::{REQUEST_TIMEOUT, Shortage, Subject};
 use crate::usage::rates::refill_time::RefillTime;
 use crate::usage::rates::shared_bucket::SharedBucket;
@@ -45,10 +45,6 @@ enum Owner {
     Healthy,
     /// Every draw times out.
     Unreachable,
-    /// The owner's release does not count throttles.
-    Outdated,
-    /// The owner runs 0.4.0, and cannot deduct the requests of keys.
-    Previous,
     /// Draws fail at once for this time in each [`OUTAGE_INTERVAL`], as if a DNS lookup failed.
     Failing(Duration),
     /// The owner pauses for this time in each [`OUTAGE_INTERVAL`], and then serves all draws.
@@ -114,7 +110,7 @@ impl Owners for Link {
 }
 
 impl Link {
-    async fn draw(&self, ask: DrawRate) -> Result<Drawn, DrawFailure> {
+    async fn draw(&self, ask: DrawRate) -> Result<Drawn, Unreachable> {
         let Self(world, node) = self;
         world.draws.set(world.draws.get() + 1);
         let since_outage = world.started.elapsed().as_millis() % OUTAGE_INTERVAL.as_millis();
@@ -122,16 +118,15 @@ impl Link {
         let pause = match world.case.owner {
             Owner::Unreachable => DURATION * 2,
             Owner::Failing(outage) if since_outage < outage => {
-                return Err(DrawFailure::Unreachable);
+                return Err(Unreachable);
             }
-            Owner::Outdated => return Err(DrawFailure::Unsupported),
             Owner::Pausing(outage) => outage.saturating_sub(since_outage),
-            Owner::Failing(_) | Owner::Healthy | Owner::Previous => Duration::ZERO,
+            Owner::Failing(_) | Owner::Healthy => Duration::ZERO,
         };
         let serving = spawn_local(Rc::clone(world).serve(*node, ask, pause));
         let within =
             if world.case.subject == Subject::Stage { TIMEOUT } else { REQUEST_TIMEOUT / 2 };
-        let served = timeout(within, serving).await.map_err(|_| DrawFailure::Unreachable)?;
+        let served = timeout(within, serving).await.map_err(|_| Unreachable)?;
         Ok(served.expect("the owner's response"))
     }
 }
@@ -155,12 +150,7 @@ impl World {
         let delay = || self.case.round_trip / 2 + jitter();
         sleep(pause + delay()).await;
         let visit = Visit { node, process: 1, share: 1.0, now: self.started.elapsed() };
-        let drawn = match (self.case.owner, &mut *self.bucket.borrow_mut()) {
-            (Owner::Previous, bucket) => {
-                ask.draw.repay(ask.draw.with_repayment().serve(bucket, visit))
-            }
-            (_, bucket) => ask.serve(bucket, visit),
-        };
+        let drawn = ask.serve(&mut self.bucket.borrow_mut(), visit);
         sleep(delay()).await;
         drawn
     }
@@ -206,15 +196,13 @@ async fn offer_load(case: Case) -> Outcome {
         let throttle = Arc::clone(&throttles[link.1 as usize]);
         spawn_local(async move {
             let max_wait = match case.owner {
-                Owner::Healthy | Owner::Outdated => TIMEOUT + case.round_trip * 4,
+                Owner::Healthy => TIMEOUT + case.round_trip * 4,
                 _ => REQUEST_TIMEOUT + TIMEOUT * 2,
             };
             let taken = throttle.take(&link, || link.0.waits.set(link.0.waits.get() + 1));
             match timeout(max_wait, taken).await.expect("the wait is limited") {
                 Ok(()) => link.0.passed.borrow_mut().push(link.0.started.elapsed().as_secs_f64()),
-                Err(_)
-                    if case.traffic >= 1.0
-                        || matches!(case.owner, Owner::Healthy | Owner::Previous) => {}
+                Err(_) if case.traffic >= 1.0 || matches!(case.owner, Owner::Healthy) => {}
                 Err(shortage) => assert_eq!(shortage, Shortage::Cluster, "{case:?}"),
             }
         });
@@ -285,13 +273,8 @@ fn the_first_request_of_a_key_causes_no_message() {
 
 #[test]
 fn keys_below_their_limits_pass_and_rarely_wait() {
-    for (owner, traffic) in [
-        (Owner::Healthy, 0.02),
-        (Owner::Healthy, 0.3),
-        (Owner::Previous, 0.3),
-        (Owner::Healthy, 0.8),
-    ] {
-        check_plans(&[3, 25], owner, (traffic, 500.0), passes_promptly);
+    for traffic in [0.02, 0.3, 0.8] {
+        check_plans(&[3, 25], Owner::Healthy, (traffic, 500.0), passes_promptly);
     }
 }
 
@@ -303,8 +286,8 @@ fn passes_promptly(case: &Case, outcome: &Outcome) -> bool {
 
 #[test]
 fn the_rate_of_a_key_holds_within_five_percent() {
-    for (owner, traffic) in [(Owner::Healthy, 1.1), (Owner::Healthy, 2.0), (Owner::Previous, 2.0)] {
-        check_plans(&[3, 25], owner, (traffic, 800.0 * traffic), |case, it| {
+    for traffic in [1.1, 2.0] {
+        check_plans(&[3, 25], Owner::Healthy, (traffic, 800.0 * traffic), |case, it| {
             let burst = case.rate.burst as f64 * 1.05 + 3.0 * case.nodes as f64;
             (it.passed - 1.0).abs() <= 0.05 && it.burst <= burst
         });
@@ -423,9 +406,9 @@ fn requests_that_an_outage_gathers_beyond_the_burst_are_not_blamed_on_callers() 
 
 #[test]
 fn nodes_that_cannot_reach_the_owner_use_their_shares() {
-    for (nodes, owner) in [(3, Owner::Unreachable), (5, Owner::Unreachable), (3, Owner::Outdated)] {
+    for nodes in [3, 5] {
         let case = case(nodes, (100.0, 100), 3.0, Load::Even);
-        let Outcome { passed, draws, .. } = run(Case { owner, ..case });
+        let Outcome { passed, draws, .. } = run(Case { owner: Owner::Unreachable, ..case });
         // The reserves come in addition to the shares.
         assert!((0.95..1.06).contains(&passed), "{passed}");
         assert!(draws <= nodes * 2 * DURATION.as_secs(), "{draws}");

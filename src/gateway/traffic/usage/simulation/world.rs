@@ -1,4 +1,4 @@
-//! The simulated cluster: its log, its leader, its operators, and a member that runs 0.4.0.
+//! The simulated cluster: its log, its leader and its operators.
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,7 +16,6 @@ use crate::usage::limits::{Limits, trial_plan};
 use turnpike_catalog::usage::{Account, Terms, date_of};
 use turnpike_catalog::{Edit, Error, Proposal, TestCatalog, keys};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
-use turnpike_model::rest::usage::Record;
 use turnpike_model::rest::{
     COUNTS_TAG, Measure, Quota, QuotaPeriod, Usage, UsagePlan, UsagePlanKey,
 };
@@ -40,6 +39,8 @@ pub(super) struct World {
     pub(super) is_stormy: Cell<bool>,
     /// Whether requests cost exactly their reserves, at once.
     pub(super) is_using_up: Cell<bool>,
+    /// Whether some reports ask for their leases to be deducted from the grants.
+    pub(super) has_deductions: bool,
     pub(super) leader: Cell<Option<u64>>,
     pub(super) cut_off: RefCell<BTreeSet<u64>>,
     pub(super) nodes: RefCell<BTreeMap<u64, Rc<Node>>>,
@@ -49,8 +50,6 @@ pub(super) struct World {
     pub(super) appended: Notify,
     pub(super) catalog: RefCell<TestCatalog>,
     pub(super) oracle: RefCell<Oracle>,
-    /// The unspent tokens of the member that runs 0.4.0, with their day.
-    tokens: RefCell<BTreeMap<Key, (u32, u64)>>,
     pub(super) events: RefCell<BTreeMap<&'static str, u64>>,
 }
 
@@ -64,12 +63,12 @@ pub(super) fn quota((limit, period): (u64, QuotaPeriod)) -> Quota {
 
 impl World {
     /// Creates the plans, shortly before the end of a month or of the day after it.
-    pub(super) fn new(seed: u64, is_mixed: bool) -> Rc<Self> {
-        Self::counting(Measure::Requests, seed, is_mixed)
+    pub(super) fn new(seed: u64) -> Rc<Self> {
+        Self::counting(Measure::Requests, seed)
     }
 
     /// Like [`World::new`], with this measure in the plans of the [`BUSY`] keys.
-    pub(super) fn counting(measure: Measure, seed: u64, is_mixed: bool) -> Rc<Self> {
+    pub(super) fn counting(measure: Measure, seed: u64) -> Rc<Self> {
         let (mut random, large) = (StdRng::seed_from_u64(seed), (LARGE_QUOTA, QuotaPeriod::Month));
         let midnight = Duration::from_secs(86_400) * (SUNDAY + u32::from(random.random_bool(0.4)));
         let plans = [0, 1, 2].map(|number| {
@@ -88,11 +87,12 @@ impl World {
                 Instant::now(),
                 midnight - Duration::from_millis(random.random_range(1..15_000)),
             ),
-            voters: [1, 3, 3, 3, 5][random.random_range(usize::from(is_mixed)..5)],
+            voters: [1, 3, 3, 3, 5][random.random_range(0..5)],
             random: RefCell::new(random),
             plans,
             is_stormy: Cell::new(false),
             is_using_up: Cell::new(false),
+            has_deductions: seed % 7 == 3,
             leader: Cell::new(Some(1)),
             cut_off: RefCell::default(),
             nodes: RefCell::default(),
@@ -101,12 +101,11 @@ impl World {
             appended: Notify::new(),
             catalog: RefCell::default(),
             oracle: RefCell::default(),
-            tokens: RefCell::default(),
             events: RefCell::default(),
         });
         let quotas = [world.any_quota(), world.any_quota(), Some(large)];
-        let (members, old) = (Vec::from_iter(1..=world.voters), is_mixed.then_some(world.voters));
-        world.oracle.borrow_mut().history.push(Rules { quotas, members, old, ..Rules::default() });
+        let members = Vec::from_iter(1..=world.voters);
+        world.oracle.borrow_mut().history.push(Rules { quotas, members, ..Rules::default() });
         let edits = KEYS.into_iter().map(|it| {
             let ((id, key), plan) = (names(it), world.plan(it.0, quotas[it.0]));
             let edit = Edit::new().put(&keys::usage_plan(&id), &plan);
@@ -159,8 +158,7 @@ impl World {
     }
 
     pub(super) fn is_up(&self, id: u64) -> bool {
-        !self.cut_off.borrow().contains(&id)
-            && (self.node(id).is_some() || self.rules().old == Some(id))
+        !self.cut_off.borrow().contains(&id) && self.node(id).is_some()
     }
 
     pub(super) fn has_majority(&self, id: u64) -> bool {
@@ -208,26 +206,21 @@ impl World {
         let mut rules = Rules { since: self.log.borrow().len(), ..self.rules() };
         change(&mut rules);
         self.oracle.borrow_mut().history.push(rules);
-        KEYS.into_iter().for_each(|key| _ = self.return_tokens(key));
     }
 
-    fn usage(&self, key: Key, day: u32) -> (keys::Key<Usage>, Usage) {
+    fn usage(&self, key: Key, day: u32) -> Usage {
         let (plan, key) = names(key);
         let name = keys::usage(&plan, &key, date_of(day));
         let found = self.catalog.borrow().read(|it| it.get(&name)).expect("readable usage");
-        (name, found.map(|it| it.value).unwrap_or_default())
+        found.map(|it| it.value).unwrap_or_default()
     }
 
-    /// The recorded amounts by day, without the unspent tokens of 0.4.0.
+    /// The recorded amounts by day.
     pub(super) fn bill(&self, key: Key) -> BTreeMap<u32, u64> {
-        let mut bill = BTreeMap::from_iter([SUNDAY - 31, SUNDAY].into_iter().flat_map(|first| {
-            let days = self.usage(key, first).1.days.into_iter();
+        BTreeMap::from_iter([SUNDAY - 31, SUNDAY].into_iter().flat_map(|first| {
+            let days = self.usage(key, first).days.into_iter();
             days.map(move |(day, it)| (first + u32::from(day) - 1, it.used))
-        }));
-        if let Some((day, tokens)) = self.tokens.borrow().get(&key) {
-            *bill.entry(*day).or_default() -= tokens;
-        }
-        bill
+        }))
     }
 
     fn any_quota(&self) -> Option<(u64, QuotaPeriod)> {
@@ -263,41 +256,5 @@ impl World {
         self.decide(edit.expect("readable usage"), |it| it.grants.push((key, rules.day, amount)));
         let Oracle { forgiven, losses, .. } = &mut *self.oracle.borrow_mut();
         forgiven.extend(losses.iter().map(|node| (key, *node)));
-    }
-
-    /// Sends requests to the member that runs 0.4.0. It adds its leases to `used`, and knows no claims.
-    pub(super) fn request_of_old(&self, id: u64, key: Key, wanted: u64) {
-        let Rules { day, quotas, .. } = self.rules();
-        let Some(quota) = quotas[key.0].map(quota) else { return };
-        self.return_tokens(key);
-        self.forget_canceled_reserves();
-        let record =
-            Record::new([SUNDAY - 31, SUNDAY].map(|it| (date_of(it), self.usage(key, it).1)));
-        let lease = quota.remaining(&record, date_of(day)).min(wanted + quota.limit / 100);
-        if lease == 0 {
-            return self.serving().iter().for_each(|node| node.flush(key, true));
-        }
-        let (index, may_exceed) = (self.log.borrow().len(), self.plans[key.0].prefers_serving());
-        self.oracle.borrow_mut().admit(
-            (id, (index, index), day),
-            (key, wanted.min(lease), Entry::Count),
-            may_exceed,
-        );
-        self.tokens.borrow_mut().insert(key, (day, lease.saturating_sub(wanted)));
-        self.change_used(key, day, |used| used + lease);
-        self.note("lease of 0.4.0");
-    }
-
-    /// Returns the unspent tokens of 0.4.0 to the quota, and says whether there were any.
-    pub(super) fn return_tokens(&self, key: Key) -> bool {
-        let tokens = self.tokens.borrow_mut().remove(&key).filter(|it| it.1 > 0);
-        tokens.map(|(day, tokens)| self.change_used(key, day, |used| used - tokens)).is_some()
-    }
-
-    fn change_used(&self, key: Key, day: u32, change: impl FnOnce(u64) -> u64) {
-        let (name, mut usage) = self.usage(key, day);
-        let used = &mut usage.days.entry(date_of(day).day()).or_default().used;
-        *used = change(*used);
-        self.append(Edit::new().put(&name, &usage)).expect("no conflict");
     }
 }

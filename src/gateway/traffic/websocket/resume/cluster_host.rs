@@ -25,7 +25,7 @@ use crate::websocket::failure_detector::FailureDetector;
 use crate::websocket::limits::Limits;
 use crate::websocket::messages::StageKey;
 use crate::websocket::registry::Registry;
-use turnpike_catalog::{Catalog, ChangeListener, Edit, Error, Feature, keys};
+use turnpike_catalog::{Catalog, ChangeListener, Edit, Error, keys};
 use turnpike_http::memory::{Budget, Charge, Holder};
 use turnpike_model::connection::{Placement, is_resumable};
 use turnpike_model::id::{ApiId, StageName};
@@ -41,8 +41,6 @@ const MEMORY_SHARE: usize = 2;
 /// Why a handshake fails while its shard does not respond.
 pub(in crate::websocket) const UNAVAILABLE: &str =
     "the nodes that store the connection are unreachable or overloaded";
-/// Why a handshake fails during an upgrade.
-const OUTDATED: &str = "a node runs a release without resumable connections; finish the upgrade";
 
 #[derive(Serialize, Deserialize)]
 struct Envelope(u32, Request);
@@ -152,18 +150,7 @@ impl Resumable {
     }
 
     /// Checks that this node can open a connection in its shard. The error is the reason.
-    pub(in crate::websocket) async fn check_available(
-        &self,
-        shard: u32,
-    ) -> Result<(), &'static str> {
-        // Earlier releases accept the tag, but their posts and broadcasts would miss the connection.
-        if self.shards.owners().is_empty() {
-            self.host
-                .catalog
-                .require(Feature::RESUMABLE_CONNECTIONS)
-                .await
-                .map_err(|_| OUTDATED)?;
-        }
+    pub(in crate::websocket) fn check_available(&self, shard: u32) -> Result<(), &'static str> {
         self.shards.has_room(shard).then_some(()).ok_or(UNAVAILABLE)
     }
 
@@ -277,7 +264,7 @@ impl Host for ClusterHost {
         let sent = self.cluster().send(node, Envelope(shard, request), TIMEOUT);
         Box::pin(sent.map(|result| match result {
             Ok(response) => response,
-            Err(error) if error.is_gone() || error.is_unknown_message() => Response::Absent,
+            Err(error) if error.is_gone() || error.is_too_early() => Response::Absent,
             Err(_) => Response::Lost,
         }))
     }

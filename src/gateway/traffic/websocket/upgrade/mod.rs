@@ -96,8 +96,7 @@ impl Upgrader {
         };
         let rate = async {
             if id.node() != self.node {
-                let available = self.router.resumable().check_available(id.node());
-                Box::pin(available).await.map_err(Refusal::busy)?;
+                self.router.resumable().check_available(id.node()).map_err(Refusal::busy)?;
             }
             check_rate(&self.limiter).await
         };

@@ -86,7 +86,7 @@ pub(super) struct Book {
     last: Option<ReportId>,
     last_report: Option<Arc<Report>>,
     pending: Option<Pending>,
-    /// Number of reports and leases whose outcome this process has seen.
+    /// Number of reports whose outcome this process has seen.
     pub(super) settled: u64,
     /// When the queue last had keys, unless a report has said that the node is idle.
     busy: Option<Instant>,
@@ -143,8 +143,8 @@ pub(super) struct Permit {
     claim: u64,
     /// Whether the claim is a lease that the allowance could replace.
     is_needless: bool,
-    /// Whether a rejection was checked with the nodes before 0.5.0, and counted.
-    pub(super) is_confirmed: bool,
+    /// Whether a request was rejected under this permit. Only the first one counts the withheld amount.
+    pub(super) has_rejected: bool,
 }
 
 #[derive(Default)]
@@ -164,18 +164,8 @@ struct Waiting {
     amounts: Vec<u64>,
     sum: u64,
     has_asked: bool,
-    /// Whether the requests have failed to enlarge the lease themselves.
-    needs_report: bool,
-    room: Arc<WaitingRoom>,
-}
-
-/// The shared state of the requests that wait for one key.
-#[derive(Default)]
-pub(super) struct WaitingRoom {
     /// Signals a change of the permit.
-    pub(super) changed: Notify,
-    /// Held by the request that acts for all of them.
-    pub(super) turn: tokio::sync::Mutex<()>,
+    changed: Arc<Notify>,
 }
 
 /// The report whose receipt has not been seen.
@@ -298,13 +288,13 @@ impl Book {
         self.signals.urgent.notify_one();
     }
 
-    /// Adds a waiting request, unless too many wait.
-    pub(super) fn join(&mut self, slot: Slot, amount: u64) -> Option<Arc<WaitingRoom>> {
+    /// Adds a waiting request, unless too many wait. Returns the signal for changes of the permit.
+    pub(super) fn join(&mut self, slot: Slot, amount: u64) -> Option<Arc<Notify>> {
         let waiting = Some(self.waiting.entry(slot).or_default())
             .filter(|it| it.amounts.len() < MAX_WAITING)?;
         waiting.amounts.push(amount);
         waiting.sum = waiting.sum.saturating_add(amount);
-        Some(Arc::clone(&waiting.room))
+        Some(Arc::clone(&waiting.changed))
     }
 
     /// Removes a waiting request. Returns whether it was the last one.

@@ -30,21 +30,10 @@ impl Book {
         self.pending.as_ref().map(|pending| (&pending.report, pending.since))
     }
 
-    /// Makes the counts of a key urgent, and optionally gives up its claim. Returns what to wait for.
-    pub(crate) fn flush(
-        &mut self,
-        documents: &Documents<'_>,
-        (plan, key): (&UsagePlanId, &ApiKeyId),
-        gives_up: bool,
-    ) -> Option<Ticket> {
-        let slot = self.open(plan, key);
-        if gives_up && self.refresh(documents, slot).claim > 0 {
-            self.tallies[slot].gives_up = true;
-            self.enqueue(slot);
-        }
-        let ticket = Some(self.tallies[slot].ticket).filter(|it| self.is_queued(*it));
-        self.release(slot);
-        ticket.inspect(|ticket| self.hurry(*ticket))
+    /// Makes the counts of a key urgent. Returns what to wait for.
+    pub(crate) fn flush(&mut self, plan: &UsagePlanId, key: &ApiKeyId) -> Option<Ticket> {
+        let ticket = self.tallies[self.find(plan.as_str(), key.as_str())?].ticket;
+        self.is_queued(ticket).then_some(ticket).inspect(|ticket| self.hurry(*ticket))
     }
 
     /// Makes the counts of a key urgent, because it has joined or left its plan.
@@ -139,7 +128,7 @@ impl Book {
             node: self.node,
             is_voter: self.members.is_voter,
             day: day.max(seat.map_or(0, |seat| seat.day)),
-            is_mixed: self.members.is_mixed,
+            needs_deduction: false,
             is_busy: self.busy.is_some(),
             is_last: false,
             allowances,
@@ -219,7 +208,6 @@ impl Book {
             let is_open =
                 permit.claim <= reserved && permit.scarce.is_some_and(|free| free < least);
             if waiting.sum > permit.headroom.saturating_sub(reserved)
-                && self.asks_in_report(slot)
                 && permit.obtainable >= Some(least.saturating_add(reserved))
                 && (is_regular || !is_open || !waiting.has_asked)
             {
@@ -248,16 +236,11 @@ impl Book {
         chosen
     }
 
-    fn asks_in_report(&self, slot: Slot) -> bool {
-        self.waiting.get(&slot).is_some_and(|it| it.needs_report || !self.members.is_mixed)
-    }
-
     /// A key's line, if it has anything to say.
     fn line(&mut self, documents: &Documents<'_>, slot: Slot) -> Option<Line> {
         let (permit, plan) = (self.refresh(documents, slot), self.tallies[slot].plan.clone());
         let allowance =
             self.terms(documents, &plan).ok().flatten().map_or(0, |it| self.allowance(&it));
-        let asks = self.asks_in_report(slot);
         let mut need = Need { allowance, ..Need::default() };
         let tally = &mut self.tallies[slot];
         if let Some(waiting) = self.waiting.get_mut(&slot) {
@@ -268,7 +251,7 @@ impl Book {
         if tally.gives_up
             || self.is_leaving && permit.claim != allowance
             || permit.scarce.is_some()
-            || asks && need.wanted > permit.headroom
+            || need.wanted > permit.headroom
             || tally.reserved > permit.headroom
         {
             let usable = if permit.headroom < need.least { 0 } else { permit.headroom };

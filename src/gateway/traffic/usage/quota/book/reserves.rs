@@ -55,7 +55,7 @@ impl Book {
         if permit.day != 0 && permit.day != day {
             self.invalidate(slot);
         } else if let Some(waiting) = self.waiting.get(&slot) {
-            waiting.room.changed.notify_waiters();
+            waiting.changed.notify_waiters();
         }
         if self.reserves == 0 && self.is_closed() {
             self.signals.progress.notify_waiters();

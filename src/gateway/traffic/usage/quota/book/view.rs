@@ -7,10 +7,10 @@ use tokio::time::Instant;
 
 use super::{Book, Permit, Slot};
 use crate::usage::host::Members;
-use crate::usage::quota::claims::{has_room_again, spare_beside_old_nodes};
+use crate::usage::quota::claims::has_room_again;
 use crate::usage::report::{MAX_LINES, ReportId, total};
-use turnpike_catalog::usage::{Account, Allowances, Lease, Seats, Terms};
-use turnpike_catalog::{Document, Documents, Edit, Error, Key, keys};
+use turnpike_catalog::usage::{Account, Allowances, Seats, Terms};
+use turnpike_catalog::{Document, Documents, Error, Key, keys};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
 use turnpike_observe::job_failed;
 
@@ -70,7 +70,7 @@ impl Book {
     }
 
     fn wake_all(&self) {
-        self.waiting.values().for_each(|waiting| waiting.room.changed.notify_waiters());
+        self.waiting.values().for_each(|waiting| waiting.changed.notify_waiters());
     }
 
     /// Notes a change in a key's documents.
@@ -83,7 +83,7 @@ impl Book {
     pub(super) fn invalidate(&mut self, slot: Slot) {
         self.tallies[slot].permit.epoch = 0;
         if let Some(waiting) = self.waiting.get(&slot) {
-            waiting.room.changed.notify_waiters();
+            waiting.changed.notify_waiters();
         }
     }
 
@@ -182,37 +182,6 @@ impl Book {
         self.is_in_step && seat.is_some_and(|seat| self.today <= seat.last_day())
     }
 
-    /// An edit that makes a key's lease cover the waiting requests, if there is room. A larger claim is
-    /// always safe, so it needs no receipt.
-    pub(crate) fn larger_lease(&mut self, documents: &Documents<'_>, slot: Slot) -> Option<Edit> {
-        let terms = self.terms(documents, &self.tallies[slot].plan.clone()).ok()??;
-        let tally =
-            Some(&self.tallies[slot]).filter(|it| it.ceiling.is_none() && self.has_seat())?;
-        let mut account = Account::read(documents, &terms, &tally.key).ok()?;
-        let (position, claim) = (account.position(&terms), account.claim(&terms, self.seat));
-        let waiting = self.waiting.get(&slot)?.sum;
-        let needed =
-            total(&tally.unreported).saturating_add(tally.reserved).saturating_add(waiting);
-        let room = position.available(claim).checked_sub(needed)?;
-        if needed <= claim || account.is_scarce(position) || terms.today == 0 {
-            return None;
-        }
-        let spare = spare_beside_old_nodes(terms.limit?, needed, waiting, room, &self.members);
-        let amount = needed + spare;
-        let lease = Lease { amount, until: terms.last_day, deducted: Some(terms.today) };
-        account.set_lease(documents, self.seat, Some(lease)).ok()?;
-        Some(account.save(Edit::new().require(&keys::usage_plan(&terms.plan))))
-    }
-
-    /// Notes whether the cluster has decided on a [larger lease](Self::larger_lease).
-    pub(crate) fn end_lease(&mut self, slot: Slot, is_decided: bool) {
-        self.waiting.entry(slot).and_modify(|waiting| waiting.needs_report = !is_decided);
-        if is_decided {
-            self.settled += 1;
-            self.invalidate(slot);
-        }
-    }
-
     /// Computes a permit, and whether it rests on a lease.
     fn derive(&mut self, documents: &Documents<'_>, slot: Slot) -> Result<(Permit, bool), Error> {
         let terms = match self.terms(documents, &self.tallies[slot].plan.clone())? {
@@ -226,13 +195,10 @@ impl Book {
         let account = Account::read(documents, &terms, &tally.key)?;
         let (position, lease) = (account.position(&terms), account.lease(&terms, self.seat));
         let (allowance, claim) = (self.allowance(&terms), account.claim(&terms, self.seat));
-        let is_deducted =
-            lease.and_then(|it| it.deducted).is_some_and(|day| day >= terms.first_day);
         // The usage of a key that has left must be final, so that another plan can take it over.
         let is_usable = position.free >= 0
             && self.has_seat()
-            && documents.exists(&keys::usage_plan_key(&terms.plan, &tally.key))
-            && (is_deducted || !self.members.is_mixed);
+            && documents.exists(&keys::usage_plan_key(&terms.plan, &tally.key));
         let usable = if is_usable { lease.map_or(allowance, |lease| lease.amount) } else { 0 };
         let missing = self.last_report.as_ref().filter(|_| self.is_behind);
         let usable =

@@ -3,15 +3,16 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
 use super::Ledger;
 use crate::usage::days::day::Day;
 use crate::usage::host::Host;
 use crate::usage::limits::Limits;
-use crate::usage::quota::book::{Book, Reserve, Slot, WaitingRoom};
+use crate::usage::quota::book::{Book, Reserve, Slot};
 use crate::usage::quota::journal::Journal;
-use turnpike_catalog::{Error, keys};
+use turnpike_catalog::keys;
 use turnpike_model::rest::Measure;
 
 /// Maximum time that a request waits for quota that may be left, on a local network.
@@ -48,10 +49,6 @@ enum Verdict<T> {
     Final(Result<T, Denied>),
     /// A report has to renew or enlarge this node's claim.
     Wait,
-    /// The same beside nodes before 0.5.0, where the request can do that itself.
-    Lease,
-    /// Nothing is left, unless nodes before 0.5.0 return tokens.
-    Recall,
 }
 
 /// A request on its way through the ledger.
@@ -176,13 +173,14 @@ impl<H: Host, J: Journal, T> Request<'_, H, J, T> {
         }
         let (ledger, serves_anyway) = (self.ledger, self.limits.prefers_serving());
         let may_wait = !(serves_anyway && ledger.is_cut_off());
-        let room = may_wait.then(|| ledger.book.lock().join(self.slot, self.amount)).flatten();
-        if let Some(room) = room {
+        let changed = may_wait.then(|| ledger.book.lock().join(self.slot, self.amount)).flatten();
+        if let Some(changed) = changed {
             self.is_waiting = true;
             self.limits.metrics.waited();
             for _ in 0..=MAX_EXTENSIONS {
                 let settled = ledger.book.lock().settled;
-                match timeout(WAIT + WAIT_COMMITS * ledger.host.delay(), self.wait(&room)).await {
+                match timeout(WAIT + WAIT_COMMITS * ledger.host.delay(), self.wait(&changed)).await
+                {
                     Ok(result) => return result,
                     Err(_) if self.waits_for_reserves() => return Err(Denied::Reserved),
                     Err(_) if ledger.book.lock().settled == settled => break,
@@ -192,7 +190,7 @@ impl<H: Host, J: Journal, T> Request<'_, H, J, T> {
         }
         match self.judge(true) {
             Verdict::Final(result) => result,
-            Verdict::Wait | Verdict::Lease | Verdict::Recall => Err(Denied::Unknown),
+            Verdict::Wait => Err(Denied::Unknown),
         }
     }
 
@@ -209,58 +207,15 @@ impl<H: Host, J: Journal, T> Request<'_, H, J, T> {
             })
     }
 
-    async fn wait(&mut self, room: &WaitingRoom) -> Result<T, Denied> {
-        let (ledger, mut turn) = (self.ledger, None);
+    async fn wait(&mut self, changed: &Notify) -> Result<T, Denied> {
         loop {
-            let changed = room.changed.notified();
-            let has_progressed = match (self.judge(false), turn.take()) {
-                (Verdict::Final(result), _) => return result,
-                (Verdict::Wait, _) => false,
-                (Verdict::Lease, Some(_turn)) => self.lease().await,
-                (Verdict::Recall, Some(_turn)) => self.recall().await,
-                (_, None) => {
-                    turn = Some(room.turn.lock().await);
-                    true
-                }
-            };
-            if !has_progressed {
-                ledger.signals.urgent.notify_one();
-                changed.await;
+            let change = changed.notified();
+            if let Verdict::Final(result) = self.judge(false) {
+                return result;
             }
+            self.ledger.signals.urgent.notify_one();
+            change.await;
         }
-    }
-
-    /// Enlarges the key's lease in a commit of its own. A report with many keys would keep conflicting
-    /// with the leases of nodes before 0.5.0. Returns `false` if a report is needed after all.
-    async fn lease(&self) -> bool {
-        let Self { ledger, slot, .. } = *self;
-        let edit = ledger.with_book(|book, documents| book.larger_lease(documents, slot));
-        let is_available = match edit {
-            None => false,
-            Some(edit) => match ledger.host.commit(edit).await {
-                Err(Error::Conflict { .. }) => ledger.host.fresh().await.is_ok(),
-                result => result.is_ok(),
-            },
-        };
-        ledger.book.lock().end_lease(slot, is_available);
-        is_available
-    }
-
-    /// Has nodes before 0.5.0 return tokens, or confirms that they have none. Returns `false` without a
-    /// majority.
-    async fn recall(&self) -> bool {
-        let Self { ledger, slot, limits, .. } = *self;
-        let key = ledger.book.lock().names(slot).1.clone();
-        let is_returning = ledger.host.recall(&limits.plan.id, &key).await;
-        let is_fresh = ledger.host.fresh().await.is_ok();
-        ledger.with_book(|book, documents| {
-            book.key_changed(limits.plan.id.as_str(), key.as_str());
-            let is_exhausted = book.refresh(documents, slot).obtainable < Some(self.amount);
-            if let Some(permit) = book.permit(slot) {
-                permit.is_confirmed = is_exhausted && is_fresh && !is_returning;
-            }
-        });
-        is_fresh
     }
 
     /// Admits or rejects the request if that is possible now. `is_late` says that it cannot wait.
@@ -288,13 +243,10 @@ impl<H: Host, J: Journal, T> Request<'_, H, J, T> {
                 return Verdict::Final(Ok(enter(book, slot, today(), amount)));
             }
             if permit.obtainable.is_none_or(|obtainable| obtainable >= amount) {
-                return if book.members.is_mixed { Verdict::Lease } else { Verdict::Wait };
+                return Verdict::Wait;
             }
-            if !permit.is_confirmed && book.members.is_mixed {
-                return Verdict::Recall;
-            }
-            if let Some(permit) = book.permit(slot).filter(|permit| !permit.is_confirmed) {
-                permit.is_confirmed = true;
+            if let Some(permit) = book.permit(slot).filter(|permit| !permit.has_rejected) {
+                permit.has_rejected = true;
                 limits.metrics.stranded(permit.withheld);
             }
             Verdict::Final(Err(Denied::Quota))

@@ -150,21 +150,12 @@ impl<H: Host, J: Journal> Ledger<H, J> {
         Arc::clone(&self.bookkeeper.turn).lock_owned().await
     }
 
-    /// Waits until the counts of these keys are committed, and optionally gives up their claims.
-    /// Returns whether there was anything to do.
-    pub(crate) async fn flush(
-        &self,
-        plan: &UsagePlanId,
-        keys: &[ApiKeyId],
-        gives_up: bool,
-    ) -> bool {
-        let tickets = self.with_book(|book, documents| {
-            Vec::from_iter(
-                keys.iter().filter_map(|key| book.flush(documents, (plan, key), gives_up)),
-            )
+    /// Waits until the counts of these keys are committed.
+    pub(crate) async fn flush(&self, plan: &UsagePlanId, keys: &[ApiKeyId]) {
+        let tickets = self.with_book(|book, _| {
+            Vec::from_iter(keys.iter().filter_map(|key| book.flush(plan, key)))
         });
         self.until(|book| !tickets.iter().any(|ticket| book.is_queued(*ticket))).await;
-        !tickets.is_empty()
     }
 
     /// Waits until the urgent counts are committed. They include the keys that have left their plans,

@@ -1,0 +1,11 @@
+//! The only module that knows the formats of earlier releases.
+
+pub mod quota_tokens;
+pub(crate) mod usage;
+
+use crate::{Catalog, Error};
+
+/// Stores the results of the migrations. All members must run this release.
+pub async fn store(catalog: &Catalog) -> Result<(), Error> {
+    usage::store(catalog).await
+}
