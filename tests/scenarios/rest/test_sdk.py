@@ -350,15 +350,15 @@ def test_javascript_calls_the_api(three, store, tmp_path):
             {"name": "filesProxyGet", "params": {"proxy": "a//b"}, "config": signed},
         ],
     )
-    root, list_, missing, post, get, teapot, files, signed_get, signed_post, signed_files = results
+    root, list_, partial, post, get, teapot, files, signed_get, signed_post, signed_files = results
     assert (root["status"], root["data"]["method"], root["data"]["path"]) == (200, "GET", "/")
     assert (
         header(root["data"], "accept") == "application/json"
         and header(root["data"], "x-api-key") is None
     )
     assert list_["data"]["path"] == "/pets?page=2&type=dog%20%26%20cat"
-    # As at AWS every modelled parameter must be there, and nothing is sent if one is not.
-    assert missing == {"error": "page must be defined"}
+    # AWS's clients also require the optional parameters.
+    assert partial["data"]["path"] == "/pets?type=dog"
     assert json.loads(post["data"]["body"]) == {"id": 1}
     sent = [header(post["data"], name) for name in ("x-api-key", "content-type", "x-trace")]
     assert sent == ["a-key", "application/json", "t1"]
@@ -593,7 +593,7 @@ def test_models_become_types(three, backend, tmp_path, monkeypatch):
         and "class?: string | null;" in client_ts
     )
     assert (
-        "async class(params: { import?: Value } = {}, body: Pet, extra: Extra = {}): Promise<Answer<Pets>>"
+        "async class(params: { import?: Value } = {}, body?: Pet, extra: Extra = {}): Promise<Answer<Pets>>"
         in client_ts
     )
     if shutil.which("tsc"):

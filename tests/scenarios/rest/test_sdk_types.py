@@ -1,4 +1,4 @@
-"""GetSdk for an imported document: typed parameters, styles, comments, errors and old programs."""
+"""GetSdk for an imported document: typed parameters, styles, comments and errors."""
 
 import email.utils
 import importlib
@@ -46,14 +46,12 @@ STYLES = [
     ("header", None, None, (LIST[0], ["z", "a b"]), "z,a b"),
     ("header", None, True, OBJECT, "G=2,R=1"),
 ]
-#: GetSdk keeps the simple style in paths.
-SIMPLE = {str(LIST): "/z,a%2Cb", str(OBJECT): "/G=2,R=1"}
-SENT = [SIMPLE[str(row[3])] if row[1] in ("label", "matrix") else row[-1] for row in STYLES]
+SENT = [row[-1] for row in STYLES]
 VALUES = [row[3][1] for row in STYLES]
 ORDERS = {"type": "array", "items": {"properties": {"id": {"type": "integer"}}}}
 SEARCH = {"limit": 5, "status": "open", "tags": ["z", "a,b"], "ids": [2, 1]}
 FIELDS = {"a": [1, "x y"]}
-#: An operation, its content type, a body, and a pattern for the text that a portal's client sends.
+#: An operation, its content type, a body, and a pattern for the text that a client sends.
 BODIES = [
     ("form", "application/x-www-form-urlencoded", FIELDS, "a=1&a=x%20y"),
     ("parts", "multipart/form-data", FIELDS, r'(--\S+)\r\n.*name="a"\r\n\r\nx y\r\n\1--\s*'),
@@ -168,9 +166,9 @@ def content_type(echo):
     return next(it[0] for name, it in echo["headers"].items() if name.lower() == "content-type")
 
 
-def check_portal(echoes):
-    """Checks the requests of a portal's client for `STYLES` and `BODIES`."""
-    assert [sent(echo) for echo in echoes[: len(STYLES)]] == [row[-1] for row in STYLES]
+def check_requests(echoes):
+    """Checks the requests of a client for `STYLES` and `BODIES`."""
+    assert [sent(echo) for echo in echoes[: len(STYLES)]] == SENT
     for echo, (_, media_type, _, pattern) in zip(echoes[len(STYLES) :], BODIES, strict=True):
         found, _, boundary = content_type(echo).partition("; boundary=")
         assert found == media_type and re.fullmatch(pattern, echo["body"], re.DOTALL), echo
@@ -179,11 +177,6 @@ def check_portal(echoes):
 
 def in_an_hour():
     return email.utils.formatdate(time.time() + 3600, usegmt=True)
-
-
-def invented_name(text):
-    """The name that the import gave to the list of orders."""
-    return re.search(r"MODEL[0-9a-f]{12}\b", text).group()
 
 
 def rejected_lines(command, program, **options):
@@ -217,27 +210,20 @@ def test_python_sends_typed_values_and_explains_errors(sdk, backend, monkeypatch
     text = shop.Client.list.__doc__
     assert text.startswith("List the orders — newest first\n") and "limit: The page size." in text
     assert '*/ """ \\N\n' in text and ">>>" not in text
-    old_name = invented_name(" ".join(dir(shop.models)))
-    assert getattr(shop.models, old_name) is shop.models.ListResponse
-    assert getattr(shop.models, f"{old_name}Item")(id=1) == {"id": 1}
+    assert hasattr(shop.models, "ListResponse") and "MODEL" not in " ".join(dir(shop.models))
 
-    # An HTTP API declares no parameters, so existing programs pass them as extras.
-    client = importlib.import_module("shop_http").Client()
-    assert client.list(extra_query={"status": "open"}).data["path"] == "/?status=open"
-    assert client.list(status="open").data["path"] == "/?status=open"
-    for name, *_ in BODIES:
-        echo = getattr(client, name)(body={"a": 1}).data
-        assert (content_type(echo), echo["body"]) == ("application/json", '{"a":1}')
-    assert client.twice(id=1).data["path"] == "/"
-
+    # An HTTP API declares no parameters or models, so only the document describes them.
     monkeypatch.syspath_prepend(sdk("python", "portal"))
-    direct = importlib.import_module("shop_client").Client(invoke_url=f"http://{backend}")
-    calls = [getattr(direct, f"style{number}")(v=value) for number, value in enumerate(VALUES)]
-    calls += [getattr(direct, name)(body=body) for name, _, body, _ in BODIES]
-    check_portal([answer.data for answer in calls])
-    assert direct.twice(id=1).data["path"] == "/twice/1"
-    with pytest.raises(TypeError, match="must be a string or bytes"):
-        direct.xml(body=FIELDS)
+    for package in ("shop_http", "shop_client"):
+        direct = importlib.import_module(package).Client(invoke_url=f"http://{backend}")
+        calls = [getattr(direct, f"style{number}")(v=value) for number, value in enumerate(VALUES)]
+        calls += [getattr(direct, name)(body=body) for name, _, body, _ in BODIES]
+        check_requests([answer.data for answer in calls])
+        assert direct.twice(id=1).data["path"] == "/twice/1"
+        with pytest.raises(TypeError, match="must be a string or bytes"):
+            direct.xml(body=FIELDS)
+        with pytest.raises(TypeError, match="status"):
+            direct.list()
 
 
 def test_mypy_checks_calls(sdk, tmp_path):
@@ -251,7 +237,7 @@ client.list(status="open", limit=[5])  # wrong
 client.list(status="open", ids=["a"])  # wrong
 client.create(dry=True, body={"id": 1})
 shop_http.Client().create(dry=True, body={"id": 1})
-shop_http.Client().create(dry=5)  # wrong
+shop_http.Client().create(dry=5, body={"id": 1})  # wrong
 """)
     path = os.pathsep.join(str(sdk("python", api)) for api in ("rest", "http", "portal"))
     command = [sys.executable, "-m", "mypy", "--strict", "--cache-dir", os.devnull, program]
@@ -283,17 +269,17 @@ def test_typescript_is_typed(sdk, backend, tmp_path):
     text = (folder / "client.ts").read_text()
     assert "   * List the orders — newest first\n" in text and " @deprecated" not in text
     program = folder / "program.ts"
-    program.write_text(f"""
-import {{ Client, type {invented_name(text)} as Old, type ListResponse }} from "./client";
-import {{ Client as Http }} from "./http";
+    program.write_text("""
+import { Client, type ListResponse } from "./client";
+import { Client as Http } from "./http";
 import "./portal";
-const orders: Old = (await new Client().list({{ limit: 5, status: "open", tags: ["a"] }})).data;
-const same: ListResponse = orders;
-new Client().list({{ status: "lost" }}); // wrong
-new Client().list({{ status: "open", ids: ["a"] }}); // wrong
-new Http().create({{ id: 1 }}, {{ query: {{ dry: true }} }});
-new Http().create({{ id: 1 }}, {{ dry: true }});
-new Http().create({{ id: 1 }}, {{ dry: 5 }}); // wrong
+const response = await new Client().list({ limit: 5, status: "open", tags: ["a"] });
+const orders: ListResponse = response.data;
+new Client().list({ status: "lost" }); // wrong
+new Client().list({ status: "open", ids: ["a"] }); // wrong
+new Http().create({}, { id: 1 }, { query: { dry: true } });
+new Http().create({ dry: true }, { id: 1 });
+new Http().create({ dry: 5 }, { id: 1 }); // wrong
 """)
     project = folder / "program.json"
     project.write_text(json.dumps({"extends": "./tsconfig.json", "files": ["program.ts"]}))
@@ -310,16 +296,15 @@ new Http().create({{ id: 1 }}, {{ dry: 5 }}); // wrong
         for number, value in enumerate(VALUES)
     ]
     bodies = [{"name": row[0], "arguments": [row[2]], "config": direct} for row in BODIES]
-    check_portal([answer["data"] for answer in results("portal.js", calls + bodies)])
+    for module in ("http.js", "portal.js"):
+        check_requests([answer["data"] for answer in results(module, calls + bodies)])
     keys = {"credentials": {"accessKeyId": KEY, "secretAccessKey": SECRET}}
     calls.append({"name": "signed", "arguments": [SEARCH], "config": keys})
     for wait in ("7", in_an_hour()):
         calls.append({"name": "keyed", "arguments": [{"headers": {"X-Wait": wait}}]})
     check_results(results("client.js", calls), REFUSAL)
-    extras = [{"query": {"dry": True}}, {"dry": True}]
-    for answer in results(
-        "http.js", [{"name": "create", "arguments": [{"id": 1}, extra]} for extra in extras]
-    ):
+    arguments = [[{}, {"id": 1}, {"query": {"dry": True}}], [{"dry": True}, {"id": 1}]]
+    for answer in results("http.js", [{"name": "create", "arguments": it} for it in arguments]):
         assert (answer["data"]["path"], answer["data"]["body"]) == ("/?dry=true", '{"id":1}')
 
 
@@ -337,8 +322,9 @@ def test_javascript_keeps_the_interface_of_aws(sdk, backend, tmp_path):
         for number, row in enumerate(STYLES)
     ]
     bodies = [{"name": f"{row[0]}Post", "body": row[2], "config": direct} for row in BODIES]
-    results = run(["node", main, sdk("javascript", "portal")], calls + bodies)
-    check_portal([answer["data"] for answer in results])
+    for api in ("http", "portal"):
+        results = run(["node", main, sdk("javascript", api)], calls + bodies)
+        check_requests([answer["data"] for answer in results])
     keys = {"accessKey": KEY, "secretKey": SECRET}
     calls.append({"name": "signedGet", "params": SEARCH, "config": keys})
     calls += [
@@ -346,28 +332,29 @@ def test_javascript_keeps_the_interface_of_aws(sdk, backend, tmp_path):
     ]
     results = run(["node", main, sdk("javascript")], calls)
     check_results(results, "Request failed with status code 403")
-    calls = [{"name": "ordersGet"}, {"name": "ordersGet", "params": {"limit": 5}}]
-    results = run(["node", main, sdk("javascript", "http")], calls)
-    assert [answer["data"]["path"] for answer in results] == ["/", "/?limit=5"]
+    calls = [{"name": "ordersGet"}, {"name": "ordersGet", "params": {"status": "open"}}]
+    missing, sufficient = run(["node", main, sdk("javascript", "http")], calls)
+    assert missing == {"error": "status must be defined"}
+    assert sufficient["data"]["path"] == "/?status=open"
 
 
-def test_rust_keeps_its_untyped_functions(sdk):
+def test_rust_is_typed(sdk):
     source = sdk("rust") / "src"
     client = (source / "client.rs").read_text()
     for part in (
         "pub fn list(&self, params: &ListParams) -> Result<Answer<models::ListResponse>, Error>",
-        "pub limit: Option<String>,",
-        "pub fn list_typed(&self, params: &ListTypedParams)",
         "pub limit: Option<i64>,",
         "pub status: models::ListStatus,",
         'Parameter::new("tags", &params.tags, "form", false)?',
         "/// List the orders — newest first\n",
     ):
         assert part in client
-    portal = (sdk("rust", "portal") / "src" / "client.rs").read_text()
-    assert 'encoded("multipart/form-data", body)?' in portal and "::encoded(" not in client
+    assert "_typed" not in client
+    for api in ("http", "portal"):
+        other = (sdk("rust", api) / "src" / "client.rs").read_text()
+        assert 'encoded("multipart/form-data", body)?' in other
     models = (source / "models.rs").read_text()
-    assert f"pub type {invented_name(models)} = ListResponse;" in models
+    assert "pub type ListResponse = " in models and "MODEL" not in models
     if shutil.which("rustdoc") is None:
         pytest.skip("rustdoc is not installed")
     # The comments are checked without the code, which needs dependencies.

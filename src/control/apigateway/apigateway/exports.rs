@@ -12,7 +12,7 @@ use turnpike_catalog::keys;
 use turnpike_control::Control;
 use turnpike_control::stage_path;
 use turnpike_control::wire::{Answer, Call, Error, MAX_BODY};
-use turnpike_model::http::{self, Protocol};
+use turnpike_model::http::{self};
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::rest::Snapshot;
 
@@ -90,15 +90,6 @@ impl Target<'_> {
         let content_type = "application/octet-stream";
         let headers = vec![disposition];
         Ok(Answer { content_type, body: text.into(), headers, ..Answer::empty(200) })
-    }
-
-    /// What a stage of a REST API or of an HTTP API offers its callers.
-    pub(super) fn offered(&self, api: &ApiId, stage: &StageName) -> Result<Snapshot, Error> {
-        let found = self.control.catalog.get(&keys::api(api))?;
-        if found.is_some_and(|found| found.value.protocol == Protocol::Http) {
-            return Ok(deployed_v2(self.control, api, stage)?.rest_view());
-        }
-        Ok(self.exported(api, stage)?.0)
     }
 
     /// What a stage serves, and the version of its documentation if it has one, as of one commit.

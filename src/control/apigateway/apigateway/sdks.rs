@@ -11,9 +11,11 @@ use super::Target;
 use super::sdk_types::{self, SdkType};
 use crate::description::describe;
 use crate::sdk::{Interface, Language, pack};
+use turnpike_catalog::keys;
 use turnpike_control::stage_path;
 use turnpike_control::wire::{Answer, Error};
 use turnpike_mapping::query::Query;
+use turnpike_model::http::Protocol;
 use turnpike_model::id::{ApiId, StageName};
 
 /// Maximum number of configuration properties of a call.
@@ -33,7 +35,12 @@ impl Target<'_> {
         stage: &StageName,
         sdk_type: &str,
     ) -> Result<Answer, Error> {
-        let snapshot = self.offered(api, stage)?;
+        let found = self.control.catalog.get(&keys::api(api))?;
+        if found.is_some_and(|found| found.value.protocol == Protocol::WebSocket) {
+            // These APIs have no SDK, and the call is rejected as for any ID that is no REST API's.
+            self.read(|documents| self.find_stage(documents, api, stage))?;
+        }
+        let description = describe(self.control, api, stage)?;
         let path = stage_path(stage.as_str());
         let kind = sdk_types::find(sdk_type)
             .ok_or_else(|| Error::bad_request(format!("SDK type '{sdk_type}' is not supported")))?;
@@ -59,9 +66,8 @@ impl Target<'_> {
                 None => format!("{}/{api}{path}", self.gateway()),
             },
         };
-        let mut interface = Interface::read(describe(self.control, api, stage)?.document());
+        let mut interface = Interface::read(description.document());
         interface.invoke_url = invoke_url;
-        interface.keep_compatible(&snapshot);
         let files = language.generate(&interface, package);
         let now = OffsetDateTime::from_unix_timestamp(self.control.clock.seconds());
         let now = now.unwrap_or(OffsetDateTime::UNIX_EPOCH);

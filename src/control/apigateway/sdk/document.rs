@@ -5,7 +5,6 @@ use serde_json::Value;
 use super::interface::{Body, Interface, JSON, Operation, Parameter, Place, Style};
 use super::names;
 use super::types::{Reader, Type};
-use crate::description::GATEWAY_PATH;
 use crate::openapi::extensions::AUTHTYPE;
 use turnpike_model::json::{items, members};
 use turnpike_model::key_sources::KEY_SCHEME_MARK;
@@ -45,7 +44,6 @@ impl<'a> OperationReader<'a> {
         let own = described.definition;
         let mut operation =
             Operation::new(described.verb(), described.path(), own["operationId"].as_str());
-        operation.gateway_path = text(&own[GATEWAY_PATH]);
         operation.summary = text(&own["summary"]);
         operation.description = text(&own["description"]);
         operation.deprecated = own["deprecated"] == true;

@@ -26,8 +26,6 @@ pub(super) struct Operation {
     pub(super) verb: Verb,
     /// The path, with its `{variables}`.
     pub(super) path: String,
-    /// The resource's path, if the document shows another one, such as `/reports/{id}.csv`.
-    pub(super) gateway_path: Option<String>,
     /// The operation ID.
     pub(super) name: Option<String>,
     pub(super) summary: Option<String>,
@@ -35,13 +33,11 @@ pub(super) struct Operation {
     pub(super) deprecated: bool,
     pub(super) parameters: Vec<Parameter>,
     pub(super) body: Body,
-    /// Whether a body is encoded for its content type. Programs that use GetSdk rely on JSON.
+    /// Whether the body needs another encoding than plain JSON.
     pub(super) encodes_body: bool,
     pub(super) answer: Type,
     /// The credentials that callers need, in words.
     pub(super) needs: Vec<&'static str>,
-    /// The operation as the deployment alone declares it, if its signature is different.
-    pub(super) untyped: Option<Box<Operation>>,
 }
 
 /// An argument. It supplies the value in every place where the request has a parameter of its name.
@@ -53,8 +49,6 @@ pub(super) struct Parameter {
     /// [`Type::Text`] also stands for a parameter without a declared type.
     pub(super) value: Type,
     pub(super) description: Option<String>,
-    /// Whether existing programs call the function without this argument.
-    pub(super) added: bool,
 }
 
 /// The part of a request that contains a parameter.
@@ -103,7 +97,6 @@ impl Parameter {
             required,
             value: Type::Text,
             description: None,
-            added: false,
         }
     }
 
@@ -155,7 +148,6 @@ impl Operation {
         let mut operation = Self {
             verb,
             path: path.to_owned(),
-            gateway_path: None,
             name: name.filter(|name| !names::words(name).is_empty()).map(str::to_owned),
             summary: None,
             description: None,
@@ -165,7 +157,6 @@ impl Operation {
             encodes_body: false,
             answer: Type::Any,
             needs: Vec::new(),
-            untyped: None,
         };
         for part in parts(path) {
             if let Part::Variable { name, .. } = part {

@@ -86,9 +86,9 @@ fn function(name: &str, operation: &Operation, types: &Types) -> String {
         }
     }
     let mut names = lists.join(", ") + ", body: ['body']";
-    if operation.parameters.iter().any(|parameter| parameter.added) {
-        let added = operation.parameters.iter().filter(|parameter| parameter.added);
-        let _ = write!(names, ", optional: {}", list(added));
+    if operation.parameters.iter().any(|parameter| !parameter.required) {
+        let optional = operation.parameters.iter().filter(|parameter| !parameter.required);
+        let _ = write!(names, ", optional: {}", list(optional));
     }
     if operation.encodes_body {
         let _ = write!(names, ", contentType: {}", quote(operation.content_type()));
@@ -122,7 +122,7 @@ fn documentation(operation: &Operation, types: &Types) -> String {
     }
     for parameter in &operation.parameters {
         let name = format!("params.{}", parameter.name);
-        let name = if parameter.added { format!("[{name}]") } else { name };
+        let name = if parameter.required { name } else { format!("[{name}]") };
         let description = parameter.description.as_deref().unwrap_or_default();
         let text = format!("{{{}}} {name} {description}", spell(&parameter.value, types));
         lines.push(format!("@param {}", comments::jsdoc_lines(&text).join(" ")));

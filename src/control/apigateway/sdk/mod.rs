@@ -1,11 +1,9 @@
 //! Generates client SDKs from the OpenAPI document that describes a stage to its callers.
 //!
 //! `document` reads the document into an `Interface`, and each language has a file that writes it.
-//! For GetSdk, `compatibility` keeps the names and signatures that existing programs use.
 
 mod archive;
 mod comments;
-mod compatibility;
 mod document;
 mod interface;
 mod javascript;

@@ -45,7 +45,7 @@ fn a_download_has_the_types_and_texts_of_its_document() {
     let rows: [(&str, &[&str]); 4] = [
         ("python", &["limit: int | None = None", "-> Answer[models.ListPetsResponse]"]),
         ("typescript", &["listPets(params: { limit?: number } = {}", "name?: string | null;"]),
-        ("javascript", &["@param {number} params.limit", "apigClient.pets0Get ="]),
+        ("javascript", &["@param {number} [params.limit]", "apigClient.pets0Get ="]),
         ("rust", &["list_pets(&self, params: &ListPetsParams)", "pub limit: Option<i64>,"]),
     ];
     let shared = ["List the pets", "GET /pets0; needs an API key", "\"https://pets.example/live\""];

@@ -37,8 +37,6 @@ const TYPE_NAMES: &[&str] = &[
     "Value",
     "AbortSignal",
 ];
-/// The members of the runtime's `Extra`.
-const EXTRA_NAMES: &[&str] = &["headers", "query", "signal"];
 /// A class has no method of this name.
 const METHOD_NAMES: &[&str] = &["constructor"];
 
@@ -150,8 +148,7 @@ impl Writer {
     }
 
     fn method(&self, name: &str, operation: &Operation, text: &mut String) {
-        let given = Given::of(operation);
-        let arguments = self.arguments(operation, &given).join(", ");
+        let arguments = self.arguments(operation).join(", ");
         let answer = self.spell(&operation.answer);
         text.push('\n');
         text.push_str(&documentation(Some(&operation.documentation()), "  "));
@@ -166,23 +163,18 @@ impl Writer {
             text,
             "    const call: Call = {{\n      verb: {},\n      path: {},\n      query: {},\n      headers: {},\n      {content},\n    }};\n    return send(this.#config, INVOKE_URL, call, extra);\n  }}",
             quote(operation.verb.as_str()),
-            given.path(operation),
-            given.object(Place::Query),
-            given.object(Place::Header),
+            path(operation),
+            object(operation, Place::Query),
+            object(operation, Place::Header),
         );
     }
 
-    fn arguments(&self, operation: &Operation, given: &Given<'_>) -> Vec<String> {
+    fn arguments(&self, operation: &Operation) -> Vec<String> {
         let mut arguments = Vec::new();
-        let mut extra = "extra: Extra = {}".to_owned();
-        if !given.parameters.is_empty() {
-            let members = self.members(&given.parameters);
-            let needed = given.parameters.iter().any(|parameter| parameter.required);
-            match (given.in_extra, needed) {
-                (true, _) => extra = format!("extra: Extra & {members} = {{}}"),
-                (false, true) => arguments.push(format!("params: {members}")),
-                (false, false) => arguments.push(format!("params: {members} = {{}}")),
-            }
+        if !operation.parameters.is_empty() {
+            let is_needed = operation.parameters.iter().any(|parameter| parameter.required);
+            let default = if is_needed { "" } else { " = {}" };
+            arguments.push(format!("params: {}{default}", self.members(&operation.parameters)));
         }
         match &operation.body {
             Body::None => {}
@@ -192,13 +184,13 @@ impl Writer {
                 arguments.push(format!("body{optional}: {}", self.spell(value)));
             }
         }
-        arguments.push(extra);
+        arguments.push("extra: Extra = {}".to_owned());
         arguments
     }
 
     /// The type of the object that holds the parameters. It has one line unless it has comments.
-    fn members(&self, parameters: &[&Parameter]) -> String {
-        let member = |parameter: &&Parameter| {
+    fn members(&self, parameters: &[Parameter]) -> String {
+        let member = |parameter: &Parameter| {
             let optional = if parameter.required { "" } else { "?" };
             format!("{}{optional}: {}", key(&parameter.name), self.parameter(parameter))
         };
@@ -224,51 +216,33 @@ impl Writer {
     }
 }
 
-/// The parameters that the caller of a method gives.
-struct Given<'a> {
-    parameters: Vec<&'a Parameter>,
-    /// Whether the last argument holds them. Existing programs call this method without `params`,
-    /// and a new first argument would shift their other arguments.
-    in_extra: bool,
+/// An expression for a parameter's value in one place.
+fn value(parameter: &Parameter, place: Place) -> String {
+    let value = format!("params[{}]", quote(&parameter.name));
+    match parameter.custom_style(place) {
+        Some(style) => format!("new _Styled({value}, \"{}\", {})", style.name, style.explode),
+        None => value,
+    }
 }
 
-impl<'a> Given<'a> {
-    fn of(operation: &'a Operation) -> Self {
-        let in_extra = operation.parameters.iter().all(|parameter| parameter.added);
-        let has_name = |it: &&Parameter| !(in_extra && EXTRA_NAMES.contains(&it.name.as_str()));
-        Self { parameters: operation.parameters.iter().filter(has_name).collect(), in_extra }
-    }
+/// An object literal with the parameters of the query or the headers.
+fn object(operation: &Operation, place: Place) -> String {
+    let member = |it: &Parameter| format!("{}: {}", key(&it.name), value(it, place));
+    let members: Vec<String> = operation.names_in(place).map(member).collect();
+    if members.is_empty() { "{}".to_owned() } else { format!("{{ {} }}", members.join(", ")) }
+}
 
-    /// An expression for a parameter's value in one place.
-    fn value(&self, parameter: &Parameter, place: Place) -> String {
-        let object = if self.in_extra { "extra" } else { "params" };
-        let value = format!("{object}[{}]", quote(&parameter.name));
-        match parameter.custom_style(place) {
-            Some(style) => format!("new _Styled({value}, \"{}\", {})", style.name, style.explode),
-            None => value,
+/// An expression for the path of a call.
+fn path(operation: &Operation) -> String {
+    let parts = operation.parts();
+    let parts = parts.iter().filter_map(|part| match part {
+        Part::Text(text) => Some(quote(text)),
+        Part::Variable { name, greedy } => {
+            let parameter = operation.names_in(Place::Path).find(|it| it.name == *name)?;
+            Some(format!("segment({}, {}, {greedy})", quote(name), value(parameter, Place::Path)))
         }
-    }
-
-    /// An object literal with the parameters of the query or the headers.
-    fn object(&self, place: Place) -> String {
-        let here = self.parameters.iter().filter(|parameter| parameter.style(place).is_some());
-        let members: Vec<String> =
-            here.map(|it| format!("{}: {}", key(&it.name), self.value(it, place))).collect();
-        if members.is_empty() { "{}".to_owned() } else { format!("{{ {} }}", members.join(", ")) }
-    }
-
-    fn path(&self, operation: &Operation) -> String {
-        let parts = operation.parts();
-        let parts = parts.iter().filter_map(|part| match part {
-            Part::Text(text) => Some(quote(text)),
-            Part::Variable { name, greedy } => {
-                let parameter = self.parameters.iter().find(|parameter| parameter.name == *name)?;
-                let value = self.value(parameter, Place::Path);
-                Some(format!("segment({}, {value}, {greedy})", quote(name)))
-            }
-        });
-        parts.collect::<Vec<_>>().join(" + ")
-    }
+    });
+    parts.collect::<Vec<_>>().join(" + ")
 }
 
 /// A member's name where it is declared.

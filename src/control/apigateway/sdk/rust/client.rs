@@ -23,26 +23,6 @@ use super::parameter::Parameter;
 /// A parameter with the name of its field.
 type Member<'a> = (String, &'a Parameter);
 
-/// Names the functions. Rust has no overloading, so an operation whose types would break existing
-/// programs keeps its untyped function, and gets a second function with the suffix `_typed`.
-pub(super) fn functions(interface: &Interface) -> Vec<(String, &Operation)> {
-    let named = interface.functions(KEYWORDS, names::snake);
-    let mut scope = Scope::new(&[]);
-    for (name, _) in &named {
-        scope.name(name);
-    }
-    let mut functions = Vec::new();
-    let mut typed = Vec::new();
-    for (name, operation) in named {
-        if operation.untyped.is_some() {
-            typed.push((scope.name(&format!("{}_typed", name.trim_end_matches('_'))), operation));
-        }
-        functions.push((name, operation.untyped.as_deref().unwrap_or(operation)));
-    }
-    functions.extend(typed);
-    functions
-}
-
 impl Writer<'_> {
     pub(super) fn client(&self, interface: &Interface, named: &[(String, &Operation)]) -> String {
         let url = quote(&interface.invoke_url);

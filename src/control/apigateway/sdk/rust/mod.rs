@@ -49,7 +49,7 @@ pub(super) fn is_reserved_crate(name: &str) -> bool {
 /// The files of a client.
 pub(super) fn files(interface: &Interface, package: Option<&str>) -> Vec<File> {
     let package = interface.package(package, names::kebab);
-    let named = client::functions(interface);
+    let named = interface.functions(KEYWORDS, names::snake);
     let types = &interface.types;
     let writer = Writer { types, models: types.names(TYPE_NAMES), circles: types.circles() };
     let description = comments::line(interface.description.as_deref().unwrap_or(&interface.name));

@@ -5,7 +5,6 @@
 //! between models, to `definitions` and in circles stay references. What a type can't say (`not`,
 //! patterns, tuples) is any value.
 
-mod aliases;
 mod circles;
 mod reader;
 
@@ -15,7 +14,6 @@ use serde_json::Value;
 
 use super::names::{self, Scope};
 pub(super) use reader::Reader;
-use turnpike_model::rest::Model;
 
 /// The type of a value.
 #[derive(Clone, Debug, PartialEq)]
@@ -81,45 +79,13 @@ pub(super) struct Field {
 pub(super) struct Types {
     pub(super) declarations: Vec<Declaration>,
     models: BTreeMap<String, usize>,
-    /// The declarations that choose their names before all others, in this order.
-    named_first: Vec<usize>,
 }
 
 impl Types {
-    /// Reads a deployment's models. A schema that is not JSON allows any value.
-    pub(super) fn read(models: &[Model]) -> Self {
-        let schema = |model: &Model| {
-            model.schema.as_deref().and_then(|text| serde_json::from_str(text).ok())
-        };
-        let schemas: Vec<Value> =
-            models.iter().map(|model| schema(model).unwrap_or_default()).collect();
-        let named = models.iter().map(|model| model.name.as_str()).zip(&schemas);
-        let mut reader = Reader::new(named);
-        reader.keeps_required = true;
-        let mut types = reader.finish();
-        for (declaration, model) in types.declarations.iter_mut().zip(models) {
-            if model.description.is_some() {
-                declaration.description.clone_from(&model.description);
-            }
-        }
-        types
-    }
-
-    /// The type that is a model.
-    pub(super) fn model(&self, name: &str) -> Type {
-        self.models.get(name).map_or(Type::Any, |index| Type::Named(*index))
-    }
-
     /// Returns a unique name for each declaration. No name is `reserved`.
     pub(super) fn names(&self, reserved: &[&'static str]) -> Vec<String> {
         let mut scope = Scope::new(reserved);
-        let mut given = vec![String::new(); self.declarations.len()];
-        for index in self.named_first.iter().copied().chain(0..self.declarations.len()) {
-            if given[index].is_empty() {
-                given[index] = scope.name(&names::pascal(&self.declarations[index].words));
-            }
-        }
-        given
+        self.declarations.iter().map(|it| scope.name(&names::pascal(&it.words))).collect()
     }
 
     /// Other names that are only names of each other are any value: no language has such types.

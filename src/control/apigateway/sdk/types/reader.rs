@@ -27,9 +27,6 @@ pub(in crate::sdk) struct Reader<'a> {
     /// declared once.
     declared: HashMap<*const Value, usize>,
     definitions: HashMap<(usize, String), usize>,
-    /// Whether required `readOnly` and `writeOnly` fields stay required, as existing programs expect
-    /// of a deployment's models.
-    pub(super) keeps_required: bool,
 }
 
 impl<'a> Reader<'a> {
@@ -106,8 +103,7 @@ impl<'a> Reader<'a> {
         for (name, (schema, model)) in parts.properties {
             let longer = [words, &names::words(name)].concat();
             let value = self.value(schema, model, &longer);
-            let required = parts.required.contains(name)
-                && (self.keeps_required || !self.is_one_way(schema, model));
+            let required = parts.required.contains(name) && !self.is_one_way(schema, model);
             fields.push(Field {
                 name: name.to_owned(),
                 value,

@@ -4,15 +4,8 @@ use serde_json::{Map, json};
 
 use super::*;
 
-fn models(schemas: &[(&str, Value)]) -> Vec<Model> {
-    let model = |(name, schema): &(&str, Value)| Model {
-        id: (*name).to_owned(),
-        name: (*name).to_owned(),
-        content_type: "application/json".to_owned(),
-        description: None,
-        schema: Some(schema.to_string()),
-    };
-    schemas.iter().map(model).collect()
+fn read(schemas: &[(&str, Value)]) -> Types {
+    Reader::new(schemas.iter().map(|(name, schema)| (*name, schema))).finish()
 }
 
 /// A declaration as a line: `Pet { id: integer, kind?: PetKind }`.
@@ -50,7 +43,7 @@ fn spell(value: &Type, name: &dyn Fn(usize) -> String) -> String {
 }
 
 fn check(schema: Value, expected: &[&str]) {
-    let types = Types::read(&models(&[("Pet", schema.clone())]));
+    let types = read(&[("Pet", schema.clone())]);
     assert_eq!(spelled(&types), expected, "{schema}");
 }
 
@@ -124,7 +117,7 @@ fn references_may_go_in_circles() {
 fn models_refer_to_each_other() {
     let reference = |name: &str| json!({"$ref": format!("https://apigateway.amazonaws.com/restapis/abc/models/{name}")});
     let nested = json!({"properties": {"name": {"type": "string"}}});
-    let types = Types::read(&models(&[
+    let types = read(&[
         (
             "Dog",
             json!({"allOf": [reference("Pet"), {"required": ["bark", "id"], "properties": {"bark": {}}}]}),
@@ -135,7 +128,7 @@ fn models_refer_to_each_other() {
         ),
         ("Pets", json!({"type": "array", "items": reference("Pet")})),
         ("Unknown", reference("None")),
-    ]));
+    ]);
     assert_eq!(
         spelled(&types),
         [
@@ -146,17 +139,6 @@ fn models_refer_to_each_other() {
             "DogOwner { name?: text }",
         ]
     );
-    assert_eq!(types.model("Pets"), Type::Named(2));
-    assert_eq!(types.model("None"), Type::Any);
-}
-
-#[test]
-fn a_schema_that_is_no_json_is_any_value() {
-    let mut models = models(&[("Pet", json!({}))]);
-    models[0].schema = Some("{".to_owned());
-    assert_eq!(spelled(&Types::read(&models)), ["Pet = any"]);
-    models[0].schema = None;
-    assert_eq!(spelled(&Types::read(&models)), ["Pet = any"]);
 }
 
 #[test]
@@ -165,57 +147,23 @@ fn parts_that_meet_again_and_again_are_declared_once() {
     let member = || json!({"allOf": [{"$ref": "#"}, {"properties": {"own": {}}}]});
     let properties: Map<String, Value> =
         (0..20).map(|number| (format!("m{number}"), member())).collect();
-    let types = Types::read(&models(&[("Pet", json!({"properties": properties}))]));
+    let types = read(&[("Pet", json!({"properties": properties}))]);
     assert_eq!(types.declarations.len(), 21);
 }
 
 #[test]
 fn only_types_that_contain_each_other_share_a_circle() {
     let to = |name: &str| json!({"$ref": format!("#/components/schemas/{name}")});
-    let types = Types::read(&models(&[
+    let types = read(&[
         ("A", json!({"properties": {"b": to("B"), "c": to("C")}})),
         ("B", json!({"properties": {"a": {"oneOf": [to("A"), {"type": "null"}]}}})),
         ("C", json!({"properties": {"all": {"items": to("A")}, "d": to("D")}})),
         ("D", json!({"properties": {"x": {}}})),
-    ]));
+    ]);
     let circles = types.circles();
     let shared: Vec<bool> = circles.windows(2).map(|pair| pair[0] == pair[1]).collect();
     assert_eq!(shared, [true, false, false]);
     assert_ne!(circles[0], circles[2]);
-}
-
-#[test]
-fn models_keep_their_names_and_shapes_in_a_merge() {
-    let item = json!({"properties": {"id": {"type": "integer"}}});
-    let list = json!({"type": "array", "items": item});
-    let deployed = Types::read(&models(&[
-        ("MODELa0b9105fab7d", list.clone()),
-        ("Pet", json!({"properties": {"name": {"type": "string"}}})),
-        ("SearchResponse", json!({"type": "boolean"})),
-    ]));
-    let pet = json!({"properties": {"name": {"type": "string", "nullable": true}}});
-    let copy = list.clone();
-    let mut reader = Reader::new([("Pet", &pet)].into_iter());
-    let bodies = [(&list, "ListResponse"), (&copy, "SearchResponse")]
-        .map(|(schema, name)| (Type::Named(0), reader.body(schema, &names::words(name))));
-    let mut types = reader.finish();
-    let positions = types.merge(&deployed, &bodies);
-    assert_eq!(positions.convert(&Type::Named(0)), bodies[0].1);
-    assert_eq!(
-        spelled(&types),
-        [
-            "Pet { name?: text }",
-            "ListResponseItem { id?: integer }",
-            "ListResponse = [ListResponseItem]",
-            "SearchResponseItem = ListResponseItem",
-            "SearchResponse = ListResponse",
-            "MODELa0b9105fab7d = ListResponse",
-            "SearchResponse = boolean",
-            "MODELa0b9105fab7dItem = ListResponseItem",
-        ]
-    );
-    let given = types.names(&[]);
-    assert_eq!([&given[4], &given[6]], ["SearchResponse2", "SearchResponse"]);
 }
 
 #[test]
@@ -226,6 +174,4 @@ fn fields_of_one_direction_are_optional_in_a_document() {
     let user = json!({"properties": properties, "required": ["a", "b", "c"]});
     let types = Reader::new([("User", &user), ("Id", &id)].into_iter()).finish();
     assert_eq!(spelled(&types)[0], "User { a?: Id, b?: any, c: any }");
-    let types = Types::read(&models(&[("User", user), ("Id", id)]));
-    assert_eq!(spelled(&types)[0], "User { a: Id, b: any, c: any }");
 }
