@@ -49,7 +49,7 @@ use turnpike_observe::clock::Clock;
 
 pub use audit::{Audited, signed_by, vouched_for};
 pub use condition_keys::is_listed;
-pub use constraints::{Exempt, check_parameters, exempting};
+pub use constraints::check_parameters;
 pub use frame::retry_on_conflict;
 pub use permissions::Invocations;
 pub use public_url::{ApiAddress, PublicUrl, stage_path};

@@ -29,8 +29,7 @@ pub(crate) struct ChangeSet {
     pub(crate) shown: Value,
     /// The description without values. It includes resources that may turn out not to change.
     pub(crate) changes: Vec<Change>,
-    /// The changes that the stack policy must allow. `None` if an earlier release created the
-    /// change set: its `changes` are these, and it has no values.
+    /// The changes that the stack policy must allow. If `None`, they are the `changes`.
     #[serde(default)]
     pub(crate) planned: Option<Vec<Change>>,
     /// An import that has to be looked up again when the change set is executed.

@@ -3,9 +3,9 @@
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
-use crate::stack::{Instance, Output, Stack, secret_attribute};
+use crate::stack::{Output, Stack};
 use crate::template::parameters::Parameter;
-use crate::template::{Lookup, MASK, Scope, Secrets, UNKNOWN, format_error, members, scalar, text};
+use crate::template::{Lookup, MASK, Scope, UNKNOWN, format_error, members, scalar};
 use turnpike_control::wire::{Error, tag_list};
 use turnpike_model::java::in_map_order;
 use turnpike_model::rest::Strings;
@@ -61,18 +61,6 @@ impl Definition {
         self.found.iter().filter_map(|(lookup, value)| match lookup {
             Lookup::Export(name) => Some((name, value)),
             Lookup::Reference(_) => None,
-        })
-    }
-
-    /// The secret properties of an instance. Earlier releases did not record them, so all
-    /// properties of their instances are secret if the definition may have any secret.
-    pub(crate) fn secrets_of(&self, instance: &Instance) -> Secrets {
-        instance.secrets.clone().unwrap_or_else(|| {
-            let has_references = self.imports().count() < self.found.len();
-            let has_attributes = members(&self.template["Resources"])
-                .any(|(_, it)| secret_attribute(text(&it["Type"])).is_some());
-            let has_parameters = self.parameters.iter().any(|it| it.is_secret);
-            Secrets::Whole(has_references || has_attributes || has_parameters)
         })
     }
 

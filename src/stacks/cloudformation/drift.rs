@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use crate::definition::Definition;
 use crate::handler::{Context, Step};
 use crate::resource_type;
 use crate::resources::tags;
@@ -35,10 +34,9 @@ struct Comparison {
 /// A resource's `StackResourceDrift`. Returns `None` if the resource's type is not checked.
 pub(crate) async fn drift(
     context: &Context<'_>,
-    definition: &Definition,
     resource: &Resource,
 ) -> Result<Option<Value>, Error> {
-    let Some(found) = Comparison::of(context, definition, resource).await? else { return Ok(None) };
+    let Some(found) = Comparison::of(context, resource).await? else { return Ok(None) };
     let Comparison { expected, actual, secrets, differences, .. } = found;
     let status = match &actual {
         None => "DELETED",
@@ -60,12 +58,8 @@ pub(crate) async fn drift(
 
 /// Records a resource's drift, so that its next step reverts the drift. A modified resource then
 /// looks like one whose update has failed, and a deleted resource like one that was never created.
-pub(crate) async fn record(
-    context: &Context<'_>,
-    definition: &Definition,
-    resource: &mut Resource,
-) -> Result<(), Error> {
-    let Some(found) = Comparison::of(context, definition, resource).await? else { return Ok(()) };
+pub(crate) async fn record(context: &Context<'_>, resource: &mut Resource) -> Result<(), Error> {
+    let Some(found) = Comparison::of(context, resource).await? else { return Ok(()) };
     match (&found.actual, &mut resource.current) {
         (Some(_), _) if found.drifted.is_empty() => {}
         // The creation of a setting overwrites it, whereas its update may have nothing to change.
@@ -79,17 +73,12 @@ pub(crate) async fn record(
 }
 
 impl Comparison {
-    async fn of(
-        context: &Context<'_>,
-        definition: &Definition,
-        resource: &Resource,
-    ) -> Result<Option<Self>, Error> {
+    async fn of(context: &Context<'_>, resource: &Resource) -> Result<Option<Self>, Error> {
         let Some(current) = &resource.current else { return Ok(None) };
         let step = Step::new(context, resource, current.clone());
         // The names of properties are never secret.
-        let all = definition.secrets_of(current);
         let declared = members(&current.properties).map(|(name, _)| name);
-        let each = declared.map(|name| (name.clone(), all.of(name).clone()));
+        let each = declared.map(|name| (name.clone(), current.secrets.of(name).clone()));
         let secrets = Secrets::Members(each.filter(|(_, secrets)| secrets.any()).collect());
         let read = if_found((resource_type(&resource.kind)?.read)(&step).await);
         let read = secrets.withhold(&format!("Reading resource {}", resource.name), read)?;

@@ -21,7 +21,6 @@ mod plan;
 mod policy;
 mod prepare;
 mod references;
-mod replaced_values;
 mod resources;
 mod review;
 mod signals;

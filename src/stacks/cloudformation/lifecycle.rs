@@ -8,7 +8,7 @@ use crate::stack::{
 };
 use crate::store::{Store, new_id};
 use crate::{Stacks, exports};
-use turnpike_catalog::{Edit, Feature, Stored, keys};
+use turnpike_catalog::{Edit, Stored, keys};
 use turnpike_control::wire::Error;
 use turnpike_control::wire::aws_json::told;
 use turnpike_model::text::is_alphanumeric_or;
@@ -55,7 +55,6 @@ impl<'a> Draft<'a> {
         let (store, names) = (&stacks.store, keys::stack_names());
         check_name("stackName", name)?;
         let stored = store.stored_name(name, region);
-        store.catalog.check_feature(Feature::STACKS).map_err(Error::validation)?;
         if store.find(&stored)?.is_some() {
             return Err(told("AlreadyExistsException", format!("Stack [{name}] already exists")));
         } else if store.catalog.read(|documents| documents.has_at_least(&names, MAX_STACKS)) {

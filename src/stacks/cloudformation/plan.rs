@@ -15,6 +15,7 @@ use crate::template::{
     members, text,
 };
 use crate::{Stacks, resource_type};
+use turnpike_catalog::migrations::check_stack_tags;
 use turnpike_control::wire::Error;
 
 /// What an operation does to a resource.
@@ -151,8 +152,7 @@ impl Wanted {
         }
         // Mappings can make values deeper than the template is, and they have to be read again.
         [&properties, &policies].into_iter().try_for_each(check_size)?;
-        let instance =
-            Instance { properties, policies, secrets: Some(secrets), ..Instance::default() };
+        let instance = Instance { properties, policies, secrets, ..Instance::default() };
         Ok(Self { kind, shape, instance, has_secret_policy: hidden.any() })
     }
 
@@ -160,6 +160,9 @@ impl Wanted {
     fn check(&self, stacks: &Stacks, name: &str, secrets: &Secrets) -> Result<(), Error> {
         let (kind, properties) = (&self.kind, &self.instance.properties);
         let check = |properties: &Value| {
+            // A step that failed on such a tag would already have removed its successor.
+            check_stack_tags(kind, properties)
+                .map_err(|problem| Error::validation(format!("Resource {name}: {problem}")))?;
             (resource_type(kind)?.check)(stacks, &Declared { name, kind, properties })
         };
         check(properties).or_else(|error| {
@@ -252,7 +255,7 @@ impl Plan {
         for name in in_order(&graph) {
             let wanted = Wanted::of(definition, &scope, name)?;
             let (handler, resource) = (resource_type(&wanted.kind)?, resources.get(name));
-            let secrets = definition.secrets_of(&wanted.instance);
+            let secrets = wanted.instance.secrets.clone();
             wanted.check(stacks, name, &secrets)?;
             if resource.is_some_and(|resource| resource.kind != wanted.kind) {
                 return Err(Error::validation(format!(

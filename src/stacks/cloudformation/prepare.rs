@@ -1,8 +1,6 @@
 //! From a template's text to a definition: parameters, transforms, lookups, and every check that
 //! needs nothing to be made.
 
-use serde_json::Value;
-
 use crate::client::Client;
 use crate::definition::Definition;
 use crate::inventory::Inventory;
@@ -11,10 +9,9 @@ use crate::references::{LOOKUP, MAX_LOOKUPS, Resolver, is_premature};
 use crate::stack::Stack;
 use crate::store::new_id;
 use crate::template::parameters::{self, Given, Parameter};
-use crate::template::{Lookup, Secrets, format_error, members, parse, structure, text};
+use crate::template::{Lookup, Secrets, format_error, parse, structure};
 use crate::transforms::{Calls, Transformer};
 use crate::{Stacks, examine, exports, notifications};
-use turnpike_catalog::Feature;
 use turnpike_control::wire::Error;
 use turnpike_control::wire::aws_json::told;
 use turnpike_model::rest::Strings;
@@ -122,15 +119,7 @@ impl Preparation<'_> {
         notifications::check(stacks, client, &definition.notifications, &before.notifications)?;
         Transformer { stacks, stack, client, began }.apply(definition, calls).await?;
         structure::check(&definition.template)?;
-        let mut resources = members(&definition.template["Resources"]).map(|(_, it)| it);
-        let is_own = |it: &Value| text(&it["Type"]).starts_with("Turnpike::");
-        if resources.any(|it| is_own(it) || it.get(structure::EXACT).is_some()) {
-            let supported = stacks.store.catalog.require(Feature::OWN_RESOURCES).await;
-            supported.map_err(|missing| Error::validation(missing.to_string()))?;
-        }
-        // Earlier releases accepted any mappings, and their stacks must remain updatable.
-        let is_new = definition.template["Mappings"] != before.template["Mappings"];
-        if is_new && client.control.aws_rejections {
+        if client.control.aws_rejections {
             structure::check_mappings(&definition.template)?;
         }
         Inventory::new(stacks, client).check_rules(&definition.scope(stack)).await?;

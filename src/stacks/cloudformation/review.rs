@@ -278,7 +278,7 @@ impl<'a> Review<'a> {
         let (mut properties, mut parts) = (Secrets::NONE, BTreeMap::new());
         for (definition, instance) in sides {
             let Some(instance) = instance else { continue };
-            properties = properties.and(&definition.secrets_of(instance));
+            properties = properties.and(&instance.secrets);
             // Metadata is stored as it was written. The secrets of policies are not stored, so any
             // attribute counts as one.
             for (policy, _) in members(&instance.policies).filter(|(it, _)| *it != "Metadata") {

@@ -187,8 +187,8 @@ pub(crate) struct Instance {
     pub(crate) properties: Value,
     /// The properties of an update that has failed, or of drift to revert: it may have any of them.
     pub(crate) attempted: Option<Value>,
-    /// The secret parts of `properties` and `attempted`; `None` if an earlier release stored them.
-    pub(crate) secrets: Option<Secrets>,
+    /// The secret parts of `properties` and `attempted`.
+    pub(crate) secrets: Secrets,
     pub(crate) attributes: Map<String, Value>,
     /// The attributes that the handler has declared secret.
     pub(crate) secret_attributes: BTreeSet<String>,
@@ -200,19 +200,15 @@ pub(crate) struct Instance {
     /// The warnings of its latest creation or update.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) warnings: Vec<String>,
-    /// The properties that release 0.2.0 accepted, which did not enforce the constraints of AWS's
-    /// models. Updates and replacements keep them, but only the hashes of replaced strings.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) legacy: Option<Value>,
 }
 
 impl Instance {
     pub(crate) fn target(&self) -> Target {
         // An attribute with the name of a property repeats its value.
-        let repeated = self.attributes.keys().filter(|name| {
-            self.properties.get(name).is_some()
-                && self.secrets.as_ref().is_some_and(|secrets| secrets.of(name).any())
-        });
+        let repeated = self
+            .attributes
+            .keys()
+            .filter(|name| self.properties.get(name).is_some() && self.secrets.of(name).any());
         let secrets = repeated.chain(&self.secret_attributes).cloned().collect();
         Target { id: self.id.clone(), attributes: self.attributes.clone(), secrets }
     }
@@ -251,53 +247,6 @@ pub(crate) struct Resource {
     pub(crate) replaced: Option<Instance>,
     /// What was half made, or made by an update that was rolled back.
     pub(crate) obsolete: Vec<Instance>,
-}
-
-impl Resource {
-    /// Sets [`Instance::legacy`] of the instances that an earlier release stored.
-    pub(crate) fn with_legacy_properties(mut self) -> Self {
-        let all = self.current.iter_mut().chain(&mut self.replaced).chain(&mut self.obsolete);
-        for it in all.filter(|it| it.secrets.is_none()) {
-            it.legacy.get_or_insert_with(|| it.properties.clone());
-        }
-        self
-    }
-
-    /// The resource as it is stored.
-    pub(crate) fn without_replaced_values(&self) -> Self {
-        let mut stored = self.clone();
-        for it in stored.current.iter_mut().chain(&mut stored.replaced).chain(&mut stored.obsolete)
-        {
-            if let Some(legacy) = &mut it.legacy {
-                crate::replaced_values::hide(legacy, &it.properties);
-            }
-        }
-        stored
-    }
-
-    /// Marks the attributes that may be secret, if an earlier release stored the resource. Those
-    /// releases did not record it.
-    pub(crate) fn with_assumed_secrets(mut self) -> Self {
-        let Some(secret) = secret_attribute(&self.kind) else { return self };
-        for it in
-            self.current.iter_mut().chain(&mut self.replaced).filter(|it| it.secrets.is_none())
-        {
-            let names =
-                it.attributes.keys().filter(|name| secret == "*" || name.as_str() == secret);
-            it.secret_attributes.extend(names.cloned());
-        }
-        self
-    }
-}
-
-/// The attribute of a resource type that can be secret by itself; `*` if any can.
-pub(crate) fn secret_attribute(kind: &str) -> Option<&'static str> {
-    match kind {
-        "AWS::IAM::AccessKey" => Some("SecretAccessKey"),
-        "AWS::Cognito::UserPoolClient" => Some("ClientSecret"),
-        "AWS::CloudFormation::CustomResource" => Some("*"),
-        _ => kind.starts_with("Custom::").then_some("*"),
-    }
 }
 
 /// An output with its value.

@@ -1,5 +1,6 @@
 //! Stacks in the catalog. Templates, properties and outputs may have secrets, and are sealed.
 
+use std::cell::LazyCell;
 use std::collections::BTreeMap;
 use std::io::Read;
 use std::sync::atomic::{AtomicI64, AtomicU32, Ordering};
@@ -9,10 +10,11 @@ use flate2::Compression;
 use flate2::read::{DeflateDecoder, DeflateEncoder};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::definition::Definition;
 use crate::stack::{Event, Link, Output, Resource, Stack, last_part};
+use turnpike_catalog::migrations::convert_stack_document;
 use turnpike_catalog::{Catalog, Document, Edit, Key, Prefix, Sealed, Stored, keys};
 use turnpike_control::wire::Error;
 use turnpike_model::arn;
@@ -141,20 +143,59 @@ impl Store {
         self.get(key)?.map(|found| self.unseal(&found.value)).transpose()
     }
 
+    /// Opens a definition or a resource, and converts it to the current format.
+    fn converted<'a, T: DeserializeOwned>(
+        &self,
+        prefix: &Prefix<Sealed>,
+        sealed: &Sealed,
+        definitions: impl FnOnce() -> &'a [Value],
+    ) -> Result<T, Error> {
+        let mut document = self.unseal(sealed)?;
+        convert_stack_document(prefix.as_str(), &mut document, definitions);
+        serde_json::from_value(document).map_err(|error| {
+            // The error's own message may quote a secret.
+            tracing::error!(prefix = prefix.as_str(), kind = ?error.classify(), "a stack is damaged");
+            Error::internal()
+        })
+    }
+
+    /// One of a stack's definitions, or of its change sets.
+    pub(crate) fn find_definition(
+        &self,
+        stack: &Stack,
+        id: &str,
+    ) -> Result<Option<Definition>, Error> {
+        let prefix = stack.definitions();
+        self.get(&prefix.key(id))?
+            .map(|found| self.converted(&prefix, &found.value, || &[]))
+            .transpose()
+    }
+
     /// Empty for a stack that is in review or deleted.
     pub(crate) fn definition(&self, stack: &Stack) -> Result<Definition, Error> {
         let Some(id) = &stack.definition else { return Ok(Definition::default()) };
-        self.open(&stack.definitions().key(id))?.ok_or(Error::Overtaken)
+        self.find_definition(stack, id)?.ok_or(Error::Overtaken)
     }
 
     /// By logical ID.
     pub(crate) fn resources(&self, stack: &Stack) -> Result<BTreeMap<String, Resource>, Error> {
-        let named = |sealed| {
-            self.unseal(sealed).map(|it: Resource| {
-                (it.name.clone(), it.with_assumed_secrets().with_legacy_properties())
-            })
-        };
-        self.list(&stack.resources())?.iter().map(named).collect()
+        let all = self.open_resources(stack, &self.list(&stack.resources())?)?;
+        Ok(all.into_iter().map(|it| (it.name.clone(), it)).collect())
+    }
+
+    /// Opens some of the documents in [`Stack::resources`].
+    pub(crate) fn open_resources(
+        &self,
+        stack: &Stack,
+        sealed: &[Sealed],
+    ) -> Result<Vec<Resource>, Error> {
+        let definitions = LazyCell::new(|| {
+            let ids = stack.definition.iter().chain(&stack.previous);
+            let opened = ids.map(|id| self.open(&stack.definitions().key(id)).ok().flatten());
+            opened.collect::<Option<Vec<Value>>>().unwrap_or_default()
+        });
+        let prefix = stack.resources();
+        sealed.iter().map(|it| self.converted(&prefix, it, || &definitions[..])).collect()
     }
 
     pub(crate) fn outputs(&self, stack: &Stack) -> Result<Vec<Output>, Error> {

@@ -1,7 +1,11 @@
 //! The only module that knows the formats of earlier releases.
 
 pub mod quota_tokens;
+mod stacks;
+mod tags;
 pub(crate) mod usage;
+
+pub use stacks::{check_stack_tags, convert_stack_document};
 
 use crate::{Catalog, Error};
 

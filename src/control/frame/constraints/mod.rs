@@ -7,8 +7,6 @@ mod input;
 mod table;
 mod wording;
 
-use std::rc::Rc;
-
 use serde_json::{Number, Value};
 
 use crate::Context;
@@ -24,23 +22,6 @@ const MAX_VIOLATIONS: usize = 25;
 const TOLERATED_FACTOR: f64 = 10.0;
 /// A region that the patterns of all ARNs accept.
 const USUAL_REGION: &str = ":us-east-1:";
-
-/// Returns `true` for a value that is accepted although it violates a constraint.
-pub type Exempt = Rc<dyn Fn(&Value) -> bool>;
-
-tokio::task_local! {
-    static EXEMPT: Exempt;
-}
-
-/// Runs `work`, whose calls may repeat values that an earlier release accepted. Operations rely on
-/// the constraints, so `exempt` must accept no other value.
-pub async fn exempting<T>(exempt: Exempt, work: impl Future<Output = T>) -> T {
-    EXEMPT.scope(exempt, work).await
-}
-
-fn is_exempt(value: &Value) -> bool {
-    EXEMPT.try_with(|exempt| exempt(value)).unwrap_or(false)
-}
 
 /// Rejects a call that violates a constraint, or that sets a member that is not supported.
 pub(crate) fn check(context: &Context) -> Result<(), Error> {
@@ -137,7 +118,7 @@ impl Walk<'_> {
             self.report(value, None, &at, "Member must not be null");
         } else if let Some(shape) = member.shape.get().filter(|it| !(it.blank && *value == "")) {
             let is_set = shape.unsupported.as_ref().is_some_and(|it| self.is_set(value, it));
-            if is_set && !is_exempt(value) {
+            if is_set {
                 self.unsupported.get_or_insert(member.name.as_str());
             }
             self.value(shape, value, &at);
@@ -154,7 +135,7 @@ impl Walk<'_> {
             self.report(value, Some(shape), at, "Member must be a number");
         }
         for rule in Rule::OF_MEMBER {
-            if !self.passes(rule, shape, value, at) && !is_exempt(value) {
+            if !self.passes(rule, shape, value, at) {
                 let words = rule.describe(self.service, shape).unwrap_or_default();
                 let cause = matches!(rule, Rule::Pattern).then(|| wording::cause(shape, value));
                 let cause = cause.flatten().unwrap_or_default();
@@ -196,7 +177,7 @@ impl Walk<'_> {
         let Some(item) = item else { return };
         let mut is_valid =
             |value: &Value| Rule::OF_ITEM.iter().all(|it| self.passes(*it, item, value, at));
-        if let Some(wrong) = values.find(|value| !is_valid(value) && !is_exempt(value)) {
+        if let Some(wrong) = values.find(|value| !is_valid(value)) {
             let rules: Vec<_> =
                 Rule::OF_ITEM.iter().filter_map(|rule| rule.describe(self.service, item)).collect();
             let cause = wording::cause(item, wrong).unwrap_or_default();

@@ -12,7 +12,7 @@ use crate::stack::{Instance, OnFailure, Operation, Resource, Status};
 use crate::template::references::Graph;
 use crate::template::{Scope, has_unknown, members, template_error, text};
 use crate::{definition, drift, resource_type, warnings};
-use turnpike_catalog::{Edit, Feature};
+use turnpike_catalog::Edit;
 use turnpike_control::system_tags;
 use turnpike_control::wire::Error;
 use turnpike_model::rest::Strings;
@@ -185,7 +185,7 @@ impl<'a> Phase<'a> {
         let Operation { reverts_drift, keeps_drift, .. } = &stack.operation;
         let reverts = *reverts_drift && !keeps_drift.contains(&resource.name);
         if reverts && !self.is_rollback() && is_untouched {
-            Box::pin(drift::record(self.context, &self.definition, resource)).await?;
+            Box::pin(drift::record(self.context, resource)).await?;
         }
         Ok(())
     }
@@ -201,9 +201,8 @@ impl<'a> Phase<'a> {
             false => self.begin(resource, Status::UpdateInProgress, Some(REPLACING)).await?,
         }
         let made_by = self.context.stack.operation.id.clone();
-        let tags = self.system_tags(&resource.name, &wanted.shape).await;
-        let legacy = resource.current.as_ref().and_then(|current| current.legacy.clone());
-        let step = self.step(resource, Instance { made_by, legacy, ..wanted.instance })?;
+        let tags = self.system_tags(&resource.name, &wanted.shape);
+        let step = self.step(resource, Instance { made_by, ..wanted.instance })?;
         let result = system_tags::scope(tags, (resource_type(&resource.kind)?.create)(&step)).await;
         let failure = self.reason_of(&step, step.secrets(), result)?;
         // AWS reports the physical ID before the result.
@@ -224,10 +223,8 @@ impl<'a> Phase<'a> {
     }
 
     /// The tags that identify a new resource's stack, if its type can be tagged.
-    async fn system_tags(&self, name: &str, shape: &Shape) -> Strings {
-        // Earlier releases reject updates of resources with such tags.
-        let is_supported = async || self.store.catalog.require(Feature::STACK_TAGS).await.is_ok();
-        if shape.of("Tags").is_none() || !*self.has_system_tags.get_or_init(is_supported).await {
+    fn system_tags(&self, name: &str, shape: &Shape) -> Strings {
+        if shape.of("Tags").is_none() {
             return Strings::new();
         }
         let stack = &self.context.stack;
@@ -244,14 +241,14 @@ impl<'a> Phase<'a> {
     ) -> Result<(), Error> {
         self.begin(resource, Status::UpdateInProgress, None).await?;
         let (old, step) = (to_leave(&current, &next.properties), self.step(resource, next)?);
-        let secrets = self.definition.secrets_of(&current).and(&step.secrets());
+        let secrets = current.secrets.clone().and(&step.secrets());
         let result = (resource_type(&resource.kind)?.update)(&step, &old).await;
         let failure = self.reason_of(&step, secrets.clone(), result)?;
         match step.instance() {
             next if failure.is_some() => {
                 let is_way_back = next.properties == current.properties;
                 let attempted = Some(if is_way_back { old } else { next.properties });
-                resource.current = Some(Instance { attempted, secrets: Some(secrets), ..current });
+                resource.current = Some(Instance { attempted, secrets, ..current });
             }
             next if next.id == current.id => resource.current = Some(next),
             next => self.replace(resource, next),

@@ -34,8 +34,6 @@ pub(super) struct Phase<'a> {
     pub(super) meter: Meter,
     /// Held while dynamic references are added to the stored definition.
     pub(super) resolving: tokio::sync::Mutex<()>,
-    /// Whether all members support system tags. They are asked once, when that first matters.
-    pub(super) has_system_tags: tokio::sync::OnceCell<bool>,
     /// As they are in the catalog.
     pub(super) resources: RefCell<BTreeMap<String, Resource>>,
     /// Those that have failed in this phase, on whichever node.
@@ -52,7 +50,6 @@ impl<'a> Phase<'a> {
             definition,
             meter: Meter::default(),
             resolving: tokio::sync::Mutex::default(),
-            has_system_tags: tokio::sync::OnceCell::new(),
             resources,
             failed: RefCell::default(),
         };
@@ -170,7 +167,7 @@ impl<'a> Phase<'a> {
 
     pub(super) async fn save(&self, resource: &Resource, with: Edit) -> Result<(), Error> {
         let key = self.context.stack.resources().key(&resource.name);
-        let sealed = self.store.seal(&resource.without_replaced_values());
+        let sealed = self.store.seal(resource);
         self.context.commit(with.put(&key, &sealed)).await?;
         self.resources.borrow_mut().insert(resource.name.clone(), resource.clone());
         Ok(())

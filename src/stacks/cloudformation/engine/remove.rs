@@ -158,7 +158,7 @@ impl<'a> Phase<'a> {
             .await?;
         }
         let handler = resource_type(&resource.kind)?;
-        let secrets = self.definition.secrets_of(&instance);
+        let secrets = instance.secrets.clone();
         if handler.is_setting
             && let Some(heir) = self.heir(resource, &instance)?
         {

@@ -1,7 +1,6 @@
 //! What a resource type is, and what it works with.
 
 mod bucket_urls;
-mod legacy;
 mod shape;
 mod step;
 

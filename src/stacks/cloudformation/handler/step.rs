@@ -10,7 +10,7 @@ use std::rc::Rc;
 use futures_util::future::LocalBoxFuture;
 use serde_json::Value;
 
-use super::{Declared, legacy};
+use super::Declared;
 use crate::Stacks;
 use crate::client::{Client, Request};
 use crate::stack::{Claim, Instance, Resource, Stack};
@@ -19,7 +19,6 @@ use crate::template::{Secrets, items, text};
 use turnpike_catalog::{Edit, Key, Sealed, Stored, Witness, keys};
 use turnpike_control::wire::Error;
 use turnpike_control::{AWS_REJECTS, FOREIGN_PACKAGE, MISTAKE, NO_EFFECT, ROLLOUT_ENDED};
-use turnpike_control::{Exempt, exempting};
 use turnpike_identity::sigv4::hex_sha256;
 use turnpike_model::id::ApiId;
 
@@ -86,8 +85,6 @@ pub(crate) struct Step<'a> {
     pub(crate) began: i64,
     secret: String,
     instance: Rc<RefCell<Instance>>,
-    /// The values that its calls may have although they violate a constraint.
-    exempt: Exempt,
 }
 
 impl<'a> Step<'a> {
@@ -99,7 +96,6 @@ impl<'a> Step<'a> {
             properties: instance.properties.clone(),
             began: resource.updated,
             secret: resource.step.clone().unwrap_or_default(),
-            exempt: legacy::exempt(&instance),
             instance: Rc::new(RefCell::new(instance)),
         }
     }
@@ -114,7 +110,6 @@ impl<'a> Step<'a> {
             began: self.began,
             secret: self.secret.clone(),
             instance: Rc::clone(&self.instance),
-            exempt: Rc::clone(&self.exempt),
         }
     }
 
@@ -174,7 +169,7 @@ impl<'a> Step<'a> {
 
     /// The secret parts of the properties.
     pub(crate) fn secrets(&self) -> Secrets {
-        self.instance.borrow().secrets.clone().unwrap_or(Secrets::NONE)
+        self.instance.borrow().secrets.clone()
     }
 
     /// An attribute; null if it is not set.
@@ -204,7 +199,7 @@ impl<'a> Step<'a> {
 
     /// Makes a call that only reads.
     pub(crate) fn read(&self, request: Request) -> LocalBoxFuture<'_, Result<Value, Error>> {
-        Box::pin(exempting(Rc::clone(&self.exempt), self.context.client.read(request)))
+        Box::pin(self.context.client.read(request))
     }
 
     /// Makes a call that changes something, unless this step has committed an equal one before, on
@@ -271,23 +266,23 @@ impl<'a> Step<'a> {
         });
         let below_apis = path.strip_prefix("/v2/apis").map(str::to_owned);
         let is_rest = path.starts_with("/restapis/");
-        let send =
-            |witness| exempting(Rc::clone(&self.exempt), client.send_witnessed(request, witness));
         let made: Option<String> = match store.open(&entry.key)? {
             Some(made) => made,
-            None => match send(Rc::clone(&entry) as Rc<dyn Witness>).await {
-                Ok(response) => {
-                    let has_other_warnings = self.pass_on_warnings(&response.headers);
-                    if has_other_warnings && collection == "deployments" {
-                        self.warn(FAULTY_DEPLOYMENT);
-                    } else if is_rest && drops_protection(&response.body) {
-                        self.warn(FAULTY_IMPORT);
+            None => {
+                match client.send_witnessed(request, Rc::clone(&entry) as Rc<dyn Witness>).await {
+                    Ok(response) => {
+                        let has_other_warnings = self.pass_on_warnings(&response.headers);
+                        if has_other_warnings && collection == "deployments" {
+                            self.warn(FAULTY_DEPLOYMENT);
+                        } else if is_rest && drops_protection(&response.body) {
+                            self.warn(FAULTY_IMPORT);
+                        }
+                        return Ok(store.open(&entry.key)?.flatten());
                     }
-                    return Ok(store.open(&entry.key)?.flatten());
+                    // What is committed counts, also if a dead node has not confirmed that it serves it.
+                    Err(error) => store.open(&entry.key)?.ok_or(error)?,
                 }
-                // What is committed counts, also if a dead node has not confirmed that it serves it.
-                Err(error) => store.open(&entry.key)?.ok_or(error)?,
-            },
+            }
         };
         // Stages that deploy by themselves do so in a second commit, which may be missing.
         if let Some(api) =

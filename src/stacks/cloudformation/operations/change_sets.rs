@@ -28,7 +28,7 @@ const TRANSFORM_FAILED: &str = "Transform ";
 const INCOMPLETE: &str =
     "[WARN] --include-property-values option can return incomplete ChangeSet data because:";
 const NO_VALUES: &str = "the values are not stored. They are too large, the stack was deleted, or \
-    an earlier release created the change set.";
+    the change set is too old.";
 
 fn execution_status(stack: &Stack, set: &ChangeSet) -> &'static str {
     match set.execution(stack) {
@@ -90,7 +90,7 @@ impl<'a> Target<'a> {
     }
 
     pub(super) fn definition_of(&self, set: &ChangeSet) -> Result<Definition, Error> {
-        let found = self.store.open(&self.stack()?.definitions().key(&set.definition))?;
+        let found = self.store.find_definition(self.stack()?, &set.definition)?;
         found.ok_or_else(|| {
             Error::validation(format!(
                 "The template of ChangeSet [{}] is not available. Either its transform failed, or \
@@ -198,9 +198,7 @@ impl<'a> Target<'a> {
 
     /// The changes with their values, if those are stored, and the reason why any are missing.
     fn with_values(&self, set: &ChangeSet) -> Result<(Option<Vec<Change>>, Option<String>), Error> {
-        // An earlier release may have replaced the change set and left the values of the old one.
-        let changes =
-            self.store.open(&set.values(self.stack()?))?.filter(|_| set.planned.is_some());
+        let changes = self.store.open(&set.values(self.stack()?))?;
         let why = match (&changes, &set.missing) {
             _ if set.changes.is_empty() => None,
             (None, _) => Some(NO_VALUES.to_owned()),

@@ -164,7 +164,8 @@ impl Target<'_> {
                 self.form.text("StackName")
             ))
         };
-        self.store.open(&stack.resources().key(name))?.ok_or_else(missing)
+        let found = self.store.get(&stack.resources().key(name))?.ok_or_else(missing)?;
+        self.store.open_resources(stack, &[found.value])?.pop().ok_or_else(missing)
     }
 
     pub(super) fn describe_stack_resource(&self) -> Reply {
@@ -198,10 +199,9 @@ impl Target<'_> {
     pub(super) fn list_stack_resources(&self) -> Reply {
         let ((found, next), drifts) =
             (self.page_of(&self.stack()?.resources(), PAGE)?, self.drifts()?);
-        let shown = found.iter().map(|sealed| {
-            Ok(shown_resource(&self.store.unseal(sealed)?, &drifts, "LastUpdatedTimestamp"))
-        });
-        Ok(json!({"StackResourceSummaries": shown.collect::<Reply>()?, "NextToken": next}))
+        let resources = self.store.open_resources(self.stack()?, &found)?;
+        let shown = resources.iter().map(|it| shown_resource(it, &drifts, "LastUpdatedTimestamp"));
+        Ok(json!({"StackResourceSummaries": shown.collect::<Value>(), "NextToken": next}))
     }
 
     pub(super) fn list_exports(&self) -> Reply {

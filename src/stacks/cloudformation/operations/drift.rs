@@ -36,11 +36,10 @@ impl Target<'_> {
             client: self.client.clone(),
             claim,
         };
-        let definition = self.store.definition(&context.stack)?;
         let mut drifts = if names.is_empty() { json!({}) } else { self.drifts()? };
         for (name, resource) in self.store.resources(&context.stack)? {
             if (names.is_empty() || names.contains(&name))
-                && let Some(drift) = drift(&context, &definition, &resource).await?
+                && let Some(drift) = drift(&context, &resource).await?
             {
                 drifts[name] = drift;
             }

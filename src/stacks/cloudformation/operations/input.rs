@@ -6,7 +6,6 @@ use crate::policy;
 use crate::prepare::{Preparation, Prepared, Proposal};
 use crate::stack::{OnFailure, Operation, Stack};
 use crate::template::{Secrets, listed, members, text};
-use turnpike_catalog::Feature;
 use turnpike_control::tag_limits;
 use turnpike_control::wire::Error;
 use turnpike_control::wire::aws_json::told;
@@ -79,10 +78,7 @@ impl Target<'_> {
     pub(super) async fn policy(&self, name: &str) -> Result<Option<String>, Error> {
         let Some(body) = self.document(name).await? else { return Ok(None) };
         self.need("SetStackPolicy")?.check(&self.context.caller)?;
-        // Earlier releases accepted more, and tools repeat the stored policy in each update.
-        if self.stack().ok().is_none_or(|stack| stack.policy.as_ref() != Some(&body)) {
-            policy::validate(&body)?;
-        }
+        policy::validate(&body)?;
         Ok(Some(body))
     }
 
@@ -116,7 +112,7 @@ impl Target<'_> {
     }
 
     /// Reads an update, with the parameters that AWS lacks (docs/stack-resources.md#drift-detection).
-    pub(super) async fn update_operation(&self, stack: &Stack) -> Result<Operation, Error> {
+    pub(super) fn update_operation(&self, stack: &Stack) -> Result<Operation, Error> {
         let changed = rfc3339_millis(stack.updated.unwrap_or(stack.created));
         if self.form.get("UnchangedSince").is_some_and(|expected| expected != changed) {
             return Err(Error::validation(format!(
@@ -128,8 +124,6 @@ impl Target<'_> {
         match self.form.get("DeploymentMode") {
             None if keeps_drift.is_empty() => self.operation(),
             Some("REVERT_DRIFT") => {
-                let supported = self.store.catalog.require(Feature::DRIFT_REVERSAL).await;
-                supported.map_err(|missing| Error::validation(missing.to_string()))?;
                 Ok(Operation { reverts_drift: true, keeps_drift, ..self.operation()? })
             }
             _ => Err(Error::validation("DeploymentMode must be REVERT_DRIFT.")),

@@ -83,7 +83,7 @@ impl<'a> Target<'a> {
         // AWS applies transforms only after it has accepted the update.
         let is_same = prepared.is_same
             && structure::transforms(&parse(&prepared.definition.original)?).is_empty();
-        let operation = self.update_operation(&draft.stack).await?;
+        let operation = self.update_operation(&draft.stack)?;
         let is_same = is_same && !operation.reverts_drift;
         if is_same && after == draft.stack.policy && draft.stack.role == self.stack()?.role {
             return Err(Error::validation("No updates are to be performed."));

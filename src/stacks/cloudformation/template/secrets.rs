@@ -24,6 +24,12 @@ pub(crate) enum Secrets {
     Members(BTreeMap<String, Self>),
 }
 
+impl Default for Secrets {
+    fn default() -> Self {
+        Self::NONE
+    }
+}
+
 impl Secrets {
     pub(crate) const NONE: Self = Self::Whole(false);
 

@@ -81,9 +81,7 @@ impl Holder {
         policy: &Value,
     ) -> Result<Value, Error> {
         let found = get(step, self.call("Get*Policy", pick(policy, "PolicyName"))).await?;
-        let (found, declared) = (&found["PolicyDocument"], &policy["PolicyDocument"]);
-        let is_as_put = document(found, &"".into()) == as_stored_by_0_2(declared);
-        Ok(if is_as_put { declared.clone() } else { document(found, declared) })
+        Ok(document(&found["PolicyDocument"], &policy["PolicyDocument"]))
     }
 
     /// `Policies` and `ManagedPolicyArns` of the step's resource.
@@ -133,18 +131,6 @@ impl Holder {
             "Policies": policies,
         });
         Ok(merged(actual, &shown(&found, "Description MaxSessionDuration Path Tags")))
-    }
-}
-
-/// Release 0.2.0 stored a policy of the 2008 language as an equivalent policy of 2012. Such a policy
-/// has not drifted.
-fn as_stored_by_0_2(document: &Value) -> String {
-    let text = written(document);
-    match serde_json::from_str::<Value>(&text) {
-        Ok(old) if old.is_object() && old.get("Version").is_none_or(|it| it == "2008-10-17") => {
-            merged(old, &json!({"Version": "2012-10-17"})).to_string().replace("${", "${$}{")
-        }
-        _ => text,
     }
 }
 

@@ -1,5 +1,5 @@
 //! The types of AWS WAF, `AWS::WAFv2::*`. Regional resources are created in the cluster. Those for
-//! CloudFront, and those that Cloud Control has created for an earlier release, are outside it.
+//! CloudFront, and those that Cloud Control has already created, are outside it.
 
 mod association;
 mod calls;
