@@ -158,7 +158,7 @@ fn node_settings(
         },
         has_emulator: serve.aws_endpoint.is_some(),
         keeps_buckets: serve.keep_buckets,
-        further_actions: turnpike_forwarding::further_actions(),
+        further_actions: Vec::new(),
         outbound: Outbound {
             reaches_private_apis: serve.outbound.integrations_reach_private_apis,
             destinations: serve.outbound.destinations(),

@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use turnpike_catalog::Feature;
 use turnpike_control::Control;
 use turnpike_control::wire::{Error, Input, Members};
 use turnpike_identity::jwks::ALGORITHMS;
@@ -131,7 +130,6 @@ pub(crate) async fn find_keys(
     control: &Control,
     configuration: &mut JwtConfiguration,
 ) -> Result<(), Error> {
-    control.catalog.require(Feature::JWT_AUTHORIZERS).await.map_err(Error::conflict)?;
     for issuer in &mut configuration.issuers {
         let found = control.issuers.address_of_keys(&issuer.url).await.map_err(|why| {
             Error::bad_request(format!(

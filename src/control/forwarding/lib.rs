@@ -36,7 +36,6 @@ use anonymous::Anonymous;
 use exchange::Exchange;
 use needs::Forwarded;
 use routes::Service;
-pub use table::further_actions;
 use turnpike_aws::client::Endpoint;
 use turnpike_control::wire::{Call, Error};
 use turnpike_control::{

@@ -111,29 +111,3 @@ impl ServiceTable {
         self.further.iter().filter(applies).flat_map(|rule| rule.actions.iter()).collect()
     }
 }
-
-/// Pairs of an action that was enough for a forwarded call in 0.4.0, and a further action that the call
-/// can need now.
-pub fn further_actions() -> Vec<(String, String)> {
-    let replaced = [
-        ("kms:ReEncrypt", "kms:ReEncryptFrom"),
-        ("s3:DeleteObject", "s3:DeleteObjectVersion"),
-        ("s3:GetObjectTagging", "s3:GetObjectVersionTagging"),
-    ];
-    let mut pairs = Vec::from(replaced.map(|(old, new)| (old.to_owned(), new.to_owned())));
-    for (service, table) in &*TABLES {
-        let full = |action: &str| format!("{service}:{action}");
-        pairs.extend(table.pass_roles.iter().map(|it| (full(it), "iam:PassRole".to_owned())));
-        for rule in &table.further {
-            // S3's other operations in these rules share the actions of these three.
-            let is_action = |name: &&str| {
-                service != "s3" || matches!(*name, "CreateBucket" | "DeleteObject" | "PutObject")
-            };
-            for operation in rule.operations.iter().filter(is_action) {
-                pairs.extend(rule.actions.iter().map(|action| (full(operation), full(action))));
-            }
-        }
-    }
-    pairs.sort_unstable();
-    pairs
-}

@@ -78,12 +78,6 @@ impl Control {
         let warning = format!("{MISTAKE}{problem}; {remedy}");
         self.warn(warning.chars().take(MAX_MISTAKE).map(printable).collect());
     }
-
-    /// Whether new functions stop recursive loops, as at AWS. The scripts of a cluster that was
-    /// upgraded from 0.2.0 may create functions that invoke themselves on purpose.
-    pub fn stops_loops_by_default(&self) -> bool {
-        self.aws_rejections || !self.catalog.origins().skipped_0_3
-    }
 }
 
 /// A program may repeat a tolerated input in every call, as with the sequence token of log events.

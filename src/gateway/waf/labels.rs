@@ -5,7 +5,7 @@
 use serde_json::Value;
 use turnpike_model::waf::Edition;
 
-use crate::attacks::{RESPELLED, Version};
+use crate::attacks::Version;
 use crate::definition::{Invalid, Problem, invalid, items, one_of, text, unsupported};
 use crate::geo::Locator;
 use crate::request::Request;
@@ -144,9 +144,6 @@ impl Labels {
         key: &str,
         edition: Option<Edition>,
     ) -> Result<Selection, Problem> {
-        let (former, own) = RESPELLED;
-        let key =
-            &*key.strip_suffix(former).map_or_else(|| key.to_owned(), |it| [it, own].concat());
         check_available(key, edition)?;
         let is_geo = may_be_geo(key) && edition.is_some_and(|it| it.has_geo);
         let other_source =

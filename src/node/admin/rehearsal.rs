@@ -10,20 +10,18 @@ use serde_json::json;
 
 use super::guard::Context;
 use crate::shared::Shared;
-use turnpike_catalog::Feature;
 use turnpike_control::bodies::Expected;
 use turnpike_control::listener;
 use turnpike_control::wire::{Answer, Call, Error};
 use turnpike_model::migration::{REHEARSAL_ELSEWHERE, REHEARSAL_ENDED};
 
 /// The admin routes that a migration uses. They change only documents.
-const ROUTES: [&str; 4] = ["behavior", "documents", "migrations", "truststores"];
+const ROUTES: [&str; 3] = ["documents", "migrations", "truststores"];
 
 /// Starts a rehearsal on this node.
 pub(super) async fn begin(context: &Context) -> Result<Answer, Error> {
     let Shared { control, rehearsals, .. } = context.shared.get_ref();
     control.catalog.fresh().await?;
-    control.catalog.require(Feature::DRY_RUNS).await.map_err(Error::conflict)?;
     Ok(Answer::json(201, json!({"id": rehearsals.begin(&control.catalog)})))
 }
 

@@ -6,7 +6,7 @@ use serde::Deserialize;
 use super::api_key_values::unreadable;
 use super::tagging::Shown;
 use super::{Target, api_keys};
-use turnpike_catalog::{Edit, Feature, beyond_budget, keys};
+use turnpike_catalog::{Edit, beyond_budget, keys};
 use turnpike_control::wire::{Answer, Call, Error, Input};
 use turnpike_control::{Control, retry_on_conflict};
 use turnpike_model::id::ApiKeyId;
@@ -35,7 +35,6 @@ pub async fn rotate_api_key(control: &Control, call: &Call, key: &str) -> Result
     if grace > MAX_GRACE {
         return Err(Error::bad_request("A grace period can last at most 90 days."));
     }
-    control.catalog.require(Feature::KEY_ROTATION).await.map_err(Error::conflict)?;
     let (target, id) = (Target { control, call, body: &Input::default() }, ApiKeyId::new(key));
     // A leaked key must be replaceable in a full catalog too.
     beyond_budget(Box::pin(retry_on_conflict(async || target.rotate(&id, grace).await))).await

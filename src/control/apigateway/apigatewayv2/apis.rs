@@ -5,7 +5,7 @@ use super::{Target, date, expressions, find_api, quick_create};
 use crate::apigateway::{kinds, mappings, plan_stages, tagging};
 use crate::definition::cors;
 use crate::own_tags;
-use turnpike_catalog::{Edit, Feature, keys};
+use turnpike_catalog::{Edit, keys};
 use turnpike_control::system_tags;
 use turnpike_control::wire::{Answer, Error, Members};
 use turnpike_model::http::{Api, KEY_FROM_AUTHORIZER, KEY_FROM_HEADER, Protocol, RestFeature};
@@ -33,9 +33,6 @@ impl Target<'_> {
         let protocol = self.body.text("protocolType")?.unwrap_or_default();
         let protocol = Protocol::parse(&protocol)
             .ok_or_else(|| not_one_of("protocol", &["HTTP", "WEBSOCKET"]))?;
-        if protocol == Protocol::Http {
-            self.require(Feature::HTTP_APIS).await?;
-        }
         let mut api = Api { id: self.new_api_id()?, ..new(protocol, name, self.creation_time()?) };
         api.tags = tagging::read(self.body)?;
         api.active_tags =

@@ -10,7 +10,7 @@ use super::references::routes_using;
 use super::vpc_links::rely_on_link;
 use super::{Target, check_number, expressions, find_api, find_in, http_integrations};
 use crate::apigateway::integrations::{check_call, check_millis};
-use turnpike_catalog::{Feature, keys};
+use turnpike_catalog::keys;
 use turnpike_control::wire::{Answer, Error, Input, Members};
 use turnpike_model::http::{Api, Integration, Protocol, Subtype};
 use turnpike_model::id::{ApiId, IntegrationId};
@@ -35,7 +35,6 @@ impl Target<'_> {
     pub(super) async fn create_integration(&self, api: &ApiId) -> Result<Answer, Error> {
         let owner = self.owner(api)?;
         let mut integration = read(&owner, self.body, self.control.settings.longest_integration)?;
-        self.check_streaming(&integration, None).await?;
         integration.id =
             self.new_id(integration.id, IntegrationId::new, |id| keys::integration(api, id))?;
         let edit = self.read(|documents| {
@@ -74,26 +73,11 @@ impl Target<'_> {
         let owner = self.owner(api)?;
         apply(owner.protocol, &mut changed, self.body)?;
         check(&owner, &mut changed, self.control.settings.longest_integration)?;
-        self.check_streaming(&changed, found.value.transfer_mode).await?;
         if changed != found.value {
             let edit = self.read(|documents| rely_on_link(documents, &owner, &changed))?;
             self.change(api, edit.update(&key, &found, &changed)).await?;
         }
         Ok(Answer::json(200, members(owner.protocol, &changed)))
-    }
-
-    /// Rejects a new transfer mode `STREAM` while a member of an earlier release would ignore it.
-    pub(super) async fn check_streaming(
-        &self,
-        integration: &Integration,
-        before: Option<TransferMode>,
-    ) -> Result<(), Error> {
-        if integration.transfer_mode != Some(TransferMode::Stream)
-            || integration.transfer_mode == before
-        {
-            return Ok(());
-        }
-        self.require(Feature::STREAMED_RESPONSES).await
     }
 
     /// Its integration responses go with it.

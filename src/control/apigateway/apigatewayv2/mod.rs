@@ -44,7 +44,7 @@ use serde_json::Value;
 use crate::apigateway;
 use crate::counts::check_room;
 use crate::gateway_call::GatewayCall;
-use turnpike_catalog::{Document, Documents, Edit, Feature, Key, Prefix, Stored, keys};
+use turnpike_catalog::{Document, Documents, Edit, Key, Prefix, Stored, keys};
 use turnpike_control::access::Needs;
 use turnpike_control::protocols::Rest;
 use turnpike_control::wire::{Answer, Error, Members, Page};
@@ -113,11 +113,6 @@ impl Target<'_> {
             self.deploy_by_itself(&api).await?;
         }
         Ok(response)
-    }
-
-    /// Rejects a call that needs a feature which some nodes lack.
-    async fn require(&self, feature: Feature) -> Result<(), Error> {
-        self.control.catalog.require(feature).await.map_err(Error::conflict)
     }
 
     /// The API that a call is about: its protocol and its tags say what its parts may be.

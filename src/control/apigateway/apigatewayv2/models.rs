@@ -145,7 +145,7 @@ fn apply(api: &Api, model: &mut Model, body: &Input) -> Result<(), Error> {
     changes.text("description", &mut model.description, MAX_DESCRIPTION)?;
     changes.always("schema", &mut model.schema, MAX_SCHEMA)?;
     check(api, model)?;
-    // Earlier releases stored schemas that fail this check, and their other members can change.
+    // A stored schema may fail this check, and the other members of its model can still change.
     match serde_json::from_str(&model.schema) {
         Ok(schema) if body.has("schema") && model.content_type.contains("json") => {
             model_schemas::check_references(&model.name, &schema)

@@ -11,7 +11,7 @@ use super::{Target, date, room_in};
 use crate::apigateway::tagging;
 use crate::counts::check_count;
 use crate::own_tags;
-use turnpike_catalog::{Documents, Edit, Feature, Stored, keys};
+use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::{Answer, Error, Input, Members};
 use turnpike_identity::policy::{DocumentKind, check_document};
 use turnpike_model::id::lowercase_alphanumeric;
@@ -26,7 +26,6 @@ const MAX_POLICY: usize = 307_200;
 impl Target<'_> {
     /// The product has no pages yet.
     pub(super) async fn create_portal_product(&self) -> Result<Answer, Error> {
-        self.require(Feature::PORTAL_RESOURCES).await?;
         let mut product = Product {
             id: lowercase_alphanumeric(ID_LENGTH),
             name: text(self.body, "displayName", &(1..=MAX_NAME))?,

@@ -12,7 +12,7 @@ use super::{Target, find_named, portal_products, portals, room_in};
 use crate::counts::{check_quota, check_room};
 use crate::description::{Description, describe};
 use crate::publication::Addresses;
-use turnpike_catalog::{Documents, Edit, Feature, Stored, keys};
+use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::{Answer, Call, Error, Input};
 use turnpike_control::{Control, retry_on_conflict};
 use turnpike_model::id::{ApiId, StageName, lowercase_alphanumeric};
@@ -45,7 +45,6 @@ pub async fn add_portal_stage(
     (api, stage): (ApiId, StageName),
 ) -> Result<Answer, Error> {
     let target = Target { control, call, body: &Input::default() };
-    target.require(Feature::PORTAL_RESOURCES).await?;
     let address = call.non_empty("address");
     let attempt = async || {
         target.read(|documents| check_stage(documents, &api, &stage))?;

@@ -92,9 +92,8 @@ fn problems(state: &SiteState) -> Option<Value> {
 }
 
 fn without_snapshot(operation: &str) -> Value {
-    let message = format!(
-        "An earlier release took no snapshot, so no site is served. Call {operation} again."
-    );
+    let message =
+        format!("The portal has no snapshot, so no site is served. Call {operation} again.");
     exception("MissingSnapshotException", &message)
 }
 

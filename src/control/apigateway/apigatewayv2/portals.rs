@@ -13,7 +13,7 @@ use crate::apigateway::tagging;
 use crate::counts::check_count;
 use crate::own_tags;
 use crate::publication;
-use turnpike_catalog::{Edit, Feature, Stored, keys};
+use turnpike_catalog::{Edit, Stored, keys};
 use turnpike_control::Context;
 use turnpike_control::wire::{Answer, Error, Input, Members};
 use turnpike_model::arn;
@@ -45,7 +45,6 @@ const HOSTED_ZONE: &str = "Z2FDTNDATAQYW2";
 impl Target<'_> {
     /// The portal is disabled until it is published. Its products must exist.
     pub(super) async fn create_portal(&self) -> Result<Answer, Error> {
-        self.require(Feature::PORTAL_RESOURCES).await?;
         for name in ["authorization", "endpointConfiguration", "portalContent"] {
             object(self.body, name)?;
         }

@@ -7,7 +7,7 @@ use super::Target;
 use super::routing_conditions::{self, only};
 use crate::apigateway::{domain_name_lookup, mappings};
 use crate::counts::check_room;
-use turnpike_catalog::{Documents, Edit, Feature, Stored, keys};
+use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::{Answer, Error, Members, Page};
 use turnpike_model::arn;
 use turnpike_model::id::{ApiId, StageName, lowercase_alphanumeric};
@@ -22,7 +22,6 @@ const MISSING: &str = "The routing rule resource specified in the request was no
 impl Target<'_> {
     /// Takes rules in every routing mode, so that they can be ready before the mode is changed.
     pub(super) async fn create_routing_rule(&self, name: &str) -> Result<Answer, Error> {
-        self.require(Feature::ROUTING_RULES).await?;
         let label = self.as_v1().label(name);
         let random = lowercase_alphanumeric(RoutingRule::ID_LENGTH);
         let id = self.new_id(random, |id| id, |id| keys::routing_rule(&label, id))?;

@@ -5,7 +5,7 @@ use super::http_integrations::unlinked_listener;
 use super::{Target, date, find_named, room_in};
 use crate::apigateway::tagging;
 use crate::gateway_call::require;
-use turnpike_catalog::{Documents, Edit, Feature, Stored, keys};
+use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::{Answer, Error, Members};
 use turnpike_model::balancer::ResourceName;
 use turnpike_model::http::{Api, Integration, Protocol, VpcLink};
@@ -21,7 +21,6 @@ const MAX_NAME: usize = 128;
 impl Target<'_> {
     /// Answers `PENDING` as AWS does, though the link can be used at once.
     pub(super) async fn create_vpc_link(&self) -> Result<Answer, Error> {
-        self.require(Feature::VPC_LINKS).await?;
         let link = VpcLink {
             id: self.new_id(VpcLinkId::random(), VpcLinkId::new, keys::vpc_link_v2)?,
             name: bounded("name", self.body.required("name", "Name must be specified")?, MAX_NAME)?,

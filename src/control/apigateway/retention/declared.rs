@@ -86,8 +86,8 @@ impl Declared {
         Self(found)
     }
 
-    /// The record in an API's annotations. Before 0.5.0, imports wrote none, but their annotations
-    /// name the routes with their parameters, and the models. `earlier` has further such parts.
+    /// The record in an API's annotations. Annotations without a record still name the routes with
+    /// their parameters, and the models. `earlier` has further such parts.
     pub(crate) fn recorded(annotations: &Annotations, mut earlier: Outline) -> Self {
         if !annotations.declared.is_empty() {
             return Self(annotations.declared.clone());

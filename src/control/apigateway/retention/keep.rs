@@ -4,7 +4,6 @@ use std::collections::{BTreeSet, HashMap};
 
 use serde_json::{Value, json};
 
-use super::Keeping;
 use super::declared::{Declared, Place, is_merged};
 use super::inheritance::{Donors, Inherited};
 use super::outline::{
@@ -39,16 +38,9 @@ pub(crate) struct Keeper<'a> {
     pub(crate) declared: &'a Declared,
     /// The defaults that the new document spells out.
     pub(crate) stated: &'a Stated,
-    /// Whether the document alone decides about keys and authorizers.
-    pub(crate) drops_protection: bool,
 }
 
 impl Keeper<'_> {
-    /// Whether an import drops the protection of an API, which may have a record.
-    pub(crate) fn drops_protection(keeping: Keeping, has_record: bool) -> bool {
-        keeping == Keeping::AllButUnrecordedProtection && !has_record
-    }
-
     /// Changes `new` to the API after the import. Returns what its new routes have inherited.
     pub(crate) fn keep(&self, new: &mut Outline) -> Vec<Inherited> {
         self.members(&Place::of_settings(), &self.current.settings, &mut new.settings);
@@ -98,13 +90,11 @@ impl Keeper<'_> {
 
     fn has_own_authorization(&self, place: &Place, route: &Value) -> bool {
         let is_declared = |name: &&str| self.declared.has(&place.member(name), &route[name]);
-        !self.drops_protection && is_authorized(route) && !AUTHORIZATION.iter().all(is_declared)
+        is_authorized(route) && !AUTHORIZATION.iter().all(is_declared)
     }
 
     fn has_own_key(&self, place: &Place, route: &Value) -> bool {
-        !self.drops_protection
-            && route[KEY] == true
-            && !self.declared.has(&place.member(KEY), &route[KEY])
+        route[KEY] == true && !self.declared.has(&place.member(KEY), &route[KEY])
     }
 
     fn route(&self, key: &str, current: &Value, new: &mut Value, is_open: bool) {

@@ -16,7 +16,6 @@ pub(crate) use outline::{AUTHORIZER, DOCUMENTATION, MODEL, Outline, RESPONSE, VA
 pub(crate) use preview::Preview;
 
 use crate::own_tags;
-use turnpike_catalog::Feature;
 use turnpike_control::Control;
 use turnpike_control::tag_limits::MAX_VALUE;
 use turnpike_control::wire::{Call, Error};
@@ -33,8 +32,6 @@ pub(crate) enum Keeping {
     Nothing,
     /// Everything.
     All,
-    /// Everything, but an API without a record loses its keys and authorizers, as in 0.4.0.
-    AllButUnrecordedProtection,
 }
 
 /// The parameters that only `turnpike import` adds to AWS's import operations.
@@ -67,11 +64,8 @@ impl CommandParameters {
             None => return Ok(None),
             Some("nothing") => Keeping::Nothing,
             Some("all") => Keeping::All,
-            Some("unprotected") => Keeping::AllButUnrecordedProtection,
             Some(_) => {
-                return Err(Error::bad_request(
-                    "Invalid turnpike-keep: expected nothing, all or unprotected",
-                ));
+                return Err(Error::bad_request("Invalid turnpike-keep: expected nothing or all"));
             }
         };
         let cors = call.non_empty("turnpike-cors");
@@ -85,9 +79,7 @@ impl CommandParameters {
             let tags = Strings::from([(CORS_TAG.to_owned(), origins)]);
             own_tags::admit_new(control, holder, &tags).await?;
         }
-        // An import must keep working during an upgrade, when the tag cannot be set yet.
-        let opens_preflights = call.non_empty("turnpike-preflights").is_some()
-            && control.catalog.require(Feature::PREFIXED_TAGS).await.is_ok();
+        let opens_preflights = call.non_empty("turnpike-preflights").is_some();
         Ok(Some(Self { keeping, cors, opens_preflights, is_previewed }))
     }
 

@@ -8,7 +8,7 @@ use time::macros::format_description;
 
 use super::{Outcome, SellerCall, show};
 use crate::publication;
-use turnpike_catalog::{Feature, keys};
+use turnpike_catalog::keys;
 use turnpike_control::wire::Error;
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
 use turnpike_model::portal_site::Slot;
@@ -37,7 +37,6 @@ impl SellerCall<'_> {
         let InvitationInput { email, name, valid_seconds, key } = self.body()?;
         if let Some(key) = &key {
             self.authorize_key(key)?;
-            self.require(Feature::EXISTING_KEYS).await?;
         }
         let site = self.site_url()?;
         let Invitation { customer, token, expires } =

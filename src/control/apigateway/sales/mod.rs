@@ -8,7 +8,7 @@ use futures_util::future::LocalBoxFuture;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use turnpike_catalog::{Feature, keys};
+use turnpike_catalog::keys;
 use turnpike_control::Control;
 use turnpike_control::access::Need;
 use turnpike_control::wire::{Answer, Call, Error, Input};
@@ -112,7 +112,6 @@ impl<'a> SellerCall<'a> {
             if !catalog.read(|documents| documents.exists(&keys::portal(self.portal))) {
                 return Err(Error::not_found(format!("Portal {} does not exist.", self.portal)));
             }
-            self.check_releases(operation).await?;
             let sales =
                 Sales::new(catalog.clone(), clock.clone()).settling_within(settings.settle_within);
             let body = self.run(&sales, operation).await.map_err(|Failure(error)| error)?;
@@ -153,20 +152,6 @@ impl<'a> SellerCall<'a> {
         show::customer(sales, portal, &self.find_customer(sales)?)
     }
 
-    /// A node of 0.2.0 rejects customers' keys, so no sale may start while one is running.
-    async fn check_releases(&self, operation: SellerOperation) -> Result<(), Error> {
-        if !matches!(operation, SellerOperation::Offer | SellerOperation::Invite) {
-            return Ok(());
-        }
-        self.control.catalog.require(Feature::PORTAL_SALES).await.map_err(|missing| {
-            Error::conflict(format!(
-                "Node {} runs a release without portals, and would reject customers' keys. {}",
-                missing.nodes()[0],
-                missing.remedy()
-            ))
-        })
-    }
-
     /// Handing out a plan needs the permission that CreateUsagePlanKey needs.
     fn authorize_plan(&self, id: &UsagePlanId) -> Result<(), Error> {
         let plan = self.control.catalog.get(&keys::usage_plan(id))?;
@@ -186,10 +171,6 @@ impl<'a> SellerCall<'a> {
         let region = &self.control.settings.region;
         let arn = format!("arn:{}:apigateway:{region}::{path}", arn::partition(region));
         Need::new(action, arn).with_tags(tags, &Strings::new(), &[]).check(self.caller)
-    }
-
-    async fn require(&self, feature: Feature) -> Result<(), Error> {
-        self.control.catalog.require(feature).await.map_err(Error::conflict)
     }
 
     fn body<T: DeserializeOwned>(&self) -> Result<T, Error> {

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::{Outcome, SellerCall, show};
 use turnpike_aws::client::issuers::open_id::Endpoints;
-use turnpike_catalog::{Feature, keys};
+use turnpike_catalog::keys;
 use turnpike_control::wire::Error;
 use turnpike_sales::{ProviderChange, Sales, SettingsChange, Terms, WebhookChange};
 
@@ -64,11 +64,8 @@ fn with_warning(mut response: Value, warning: Option<String>) -> Value {
 impl SellerCall<'_> {
     pub(super) async fn change_settings(&self, sales: &Sales) -> Outcome {
         let input: SettingsInput = self.body()?;
-        if let Some(Some(webhook)) = &input.webhook {
+        if matches!(input.webhook, Some(Some(_))) {
             self.control.authorize_own(self.caller, "CallWebhook", "/webhooks")?;
-            if webhook.events.is_some() {
-                self.require(Feature::WEBHOOK_EVENTS).await?;
-            }
         }
         let provider = |ProviderInput { issuer, client_id, client_secret }| ProviderChange {
             issuer,
@@ -136,7 +133,6 @@ impl SellerCall<'_> {
             // A new price must not give a paid plan away.
             let offers = sales.offers(self.portal)?;
             is_kept = offers.iter().any(|it| it.plan.id == self.plan && it.terms.requires_approval);
-            self.require(Feature::OFFER_PRICES).await?;
         }
         let warning = self.check_plan()?;
         if dry_run {

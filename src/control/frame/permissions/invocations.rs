@@ -154,7 +154,7 @@ impl Invocations {
     }
 
     /// Rejects the ARN of a function in another region than the one that is called. This is not left
-    /// to the invocation, where it would break APIs that an earlier release has stored.
+    /// to the invocation, where it would break APIs that are already stored.
     fn check_region(&self, reachable: &Reachable) -> Result<(), Error> {
         let Reachable::One { function, region } = reachable else { return Ok(()) };
         let Ok(named) = self.scope.parse(function, None) else { return Ok(()) };

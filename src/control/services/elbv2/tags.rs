@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::input::Parameters;
 use super::{Output, Target, limits};
-use turnpike_catalog::{Edit, Feature, keys};
+use turnpike_catalog::{Edit, keys};
 use turnpike_control::system_tags;
 use turnpike_control::tag_limits::MAX_TAGS;
 use turnpike_control::tags::{TagChange, TagRules};
@@ -55,8 +55,8 @@ pub(super) fn discard(arns: impl IntoIterator<Item = String>) -> Edit {
 }
 
 impl Target<'_> {
-    /// Rejects a call whose tags have invalid pool settings, or settings that a node would ignore.
-    pub(super) async fn check_pool_settings(&self) -> Result<(), Error> {
+    /// Rejects a call whose tags have invalid pool settings.
+    pub(super) fn check_pool_settings(&self) -> Result<(), Error> {
         let added = changes(self.form)?.added;
         PoolSettings::of_tags(&added).map_err(Error::validation)?;
         for mistake in tags::mistakes(TagHolder::Pool, &added, &ActiveTags::default()) {
@@ -65,16 +65,7 @@ impl Target<'_> {
                 self.context.control.warn_of_mistake(&mistake.problem, &mistake.remedy);
             }
         }
-        if added.keys().any(|key| key.starts_with(POOL_TAG_PREFIX)) {
-            self.require(Feature::POOL_SETTINGS).await?;
-        }
         Ok(())
-    }
-
-    /// Rejects a setting that a member of an earlier release would ignore.
-    pub(super) async fn require(&self, feature: Feature) -> Result<(), Error> {
-        let supported = self.catalog.require(feature).await;
-        supported.map_err(|missing| told("InvalidConfigurationRequest", missing))
     }
 
     /// The tags of a resource; none if it does not exist.
@@ -113,7 +104,7 @@ impl Target<'_> {
 
     /// `AddTags` and `RemoveTags`.
     pub(super) async fn change_tags(&self) -> Output {
-        self.check_pool_settings().await?;
+        self.check_pool_settings()?;
         let change = changes(self.form)?;
         let arns = BTreeSet::from_iter(self.form.strings("ResourceArns", limits::RESOURCES)?);
         let retag = |arn: &String| {

@@ -8,7 +8,7 @@ use super::attributes::Table;
 use super::documents::{new_id, not_found};
 use super::input::{Parameters, invalid, missing, unsupported};
 use super::{Output, Target, health_checks, limits, tags};
-use turnpike_catalog::{Edit, Feature, keys};
+use turnpike_catalog::{Edit, keys};
 use turnpike_control::wire::aws_json::told;
 use turnpike_control::wire::{Error, if_found};
 use turnpike_model::balancer::{
@@ -26,10 +26,7 @@ impl Target<'_> {
     /// A repeated call with the same settings returns the existing group.
     pub(super) async fn create_target_group(&self) -> Output {
         let new = self.read_group()?;
-        self.check_pool_settings().await?;
-        if !new.protocol_version.is_default() {
-            self.require(Feature::POOL_PROTOCOLS).await?;
-        }
+        self.check_pool_settings()?;
         let key = keys::target_group(&new.name);
         self.change(|| {
             let Some(old) = self.catalog.get(&key)?.map(|found| found.value) else {
@@ -149,13 +146,6 @@ impl Target<'_> {
     }
 
     pub(super) async fn modify_target_group_attributes(&self) -> Output {
-        let pairs = self.form.items("Attributes", limits::ATTRIBUTES)?;
-        if pairs
-            .iter()
-            .any(|it| it.text("Key") == attribute::STICKINESS && it.text("Value") == "true")
-        {
-            self.require(Feature::STICKINESS).await?;
-        }
         self.change_group(|group| {
             let output =
                 Table::of_group(group.protocol).modify(self.form, &mut group.attributes)?;

@@ -29,7 +29,7 @@ pub(crate) mod trust;
 mod unserved;
 mod users;
 
-use turnpike_catalog::{Documents, Edit, Feature};
+use turnpike_catalog::{Documents, Edit};
 use turnpike_control::bodies::{Expected, Format};
 use turnpike_control::protocols::Query;
 use turnpike_control::wire::query::{Form, Output, Protocol};
@@ -116,10 +116,8 @@ impl<'a> Target<'a> {
         Ok(self.control.catalog.values(&E::all())?)
     }
 
-    /// Commits a change; returns the index of the commit. Nodes of earlier releases would refuse
-    /// whoever it lets in, so they have to be replaced first.
+    /// Commits a change; returns the index of the commit.
     async fn commit(&self, edit: Edit) -> Result<u64, Error> {
-        self.control.catalog.require(Feature::IDENTITIES).await.map_err(Error::conflict)?;
         if let Some(text) =
             self.form.get("PolicyDocument").or(self.form.get("AssumeRolePolicyDocument"))
         {

@@ -5,7 +5,7 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use serde_json::json;
 
 use super::batch;
-use turnpike_catalog::{Edit, Feature};
+use turnpike_catalog::Edit;
 use turnpike_control::Control;
 use turnpike_control::wire::{Answer, Call, Error};
 
@@ -30,7 +30,6 @@ pub async fn export_documents(control: &Control, call: &Call) -> Result<Answer, 
 /// checks that others would be accepted.
 pub async fn import_documents(control: &Control, call: &Call) -> Result<Answer, Error> {
     let catalog = &control.catalog;
-    catalog.require(Feature::DOCUMENT_IMPORTS).await.map_err(Error::conflict)?;
     if call.body.trim_ascii() == b"{}" {
         return Ok(Answer::json(200, json!({})));
     }

@@ -11,7 +11,7 @@ use super::signature::Signature;
 /// A released file must not change, because stored web ACLs refer to it. Add another one.
 pub(super) const FILES: [&str; 1] = [include_str!("version-1.toml")];
 
-/// A label as the first file misspells it, and as AWS spells it. Rules match it in both spellings.
+/// A label as the first file misspells it, and as AWS spells it.
 pub(crate) const RESPELLED: (&str, &str) =
     ("SQLiExtendedPatterns_URIPath", "SQLiExtendedPatterns_UriPath");
 

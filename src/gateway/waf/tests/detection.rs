@@ -161,16 +161,14 @@ fn managed_groups_have_overrides_scopes_and_labels() {
 }
 
 #[test]
-fn a_label_matches_as_aws_spells_it_and_as_0_4_0_did() {
-    for end in ["_UriPath", "_URIPath"] {
-        let key = format!("awswaf:managed:aws:sql-database:SQLiExtendedPatterns{end}");
-        let counts = |name| json!({"Name": name, "ActionToUse": {"Count": {}}});
-        let changed = ["SQLi_URIPATH", "SQLiExtendedPatterns_URIPATH"].map(counts);
-        let group = managed("SQLi", "None", json!({"RuleActionOverrides": changed}));
-        let acl = compiled(&[group, (label("LABEL", &key), Value::Null)]);
-        let found = matches(&acl, &Rates::default(), "/1%20union%20select%20a%20from%20b");
-        assert!(found.ends_with("SQLiExtendedPatterns_URIPATH r1"), "{found}");
-    }
+fn a_label_matches_as_aws_spells_it() {
+    let key = "awswaf:managed:aws:sql-database:SQLiExtendedPatterns_UriPath";
+    let counts = |name| json!({"Name": name, "ActionToUse": {"Count": {}}});
+    let changed = ["SQLi_URIPATH", "SQLiExtendedPatterns_URIPATH"].map(counts);
+    let group = managed("SQLi", "None", json!({"RuleActionOverrides": changed}));
+    let acl = compiled(&[group, (label("LABEL", key), Value::Null)]);
+    let found = matches(&acl, &Rates::default(), "/1%20union%20select%20a%20from%20b");
+    assert!(found.ends_with("SQLiExtendedPatterns_URIPATH r1"), "{found}");
 }
 
 #[test]

@@ -23,7 +23,7 @@ impl Target<'_> {
         let named = self.body.text("FunctionName")?.unwrap_or_default();
         unsupported::reject(self.body)?;
         let name = self.read_new_name(&named)?.name;
-        let (layers, edit) = self.find_layers(&[]).await?;
+        let (layers, edit) = self.find_layers(&[])?;
         let Some(Package { code, unpacked }) = self.context.once(self.take_package()).await? else {
             return Err(errors::invalid("Please provide a source for function code."));
         };
@@ -31,7 +31,7 @@ impl Target<'_> {
         let mut latest = Version { layers, ..self.blank(code.clone()) };
         configuration::apply(self.context, self.body, &mut latest, None)?;
         self.apply_dead_letters(&mut latest)?;
-        latest.isolates_tenants = self.read_tenancy().await?;
+        latest.isolates_tenants = self.body.object("TenancyConfig")?.is_some();
         if latest.runtime.is_empty() || latest.handler.is_empty() {
             return Err(errors::invalid(
                 "Runtime and Handler are mandatory parameters for functions created with deployment packages.",
@@ -55,7 +55,7 @@ impl Target<'_> {
             latest,
             published: 0,
             is_published: Some(false),
-            stops_loops: self.control.stops_loops_by_default(),
+            stops_loops: true,
             retired_runtime: None,
             reserved: None,
             runtime_updates: None,

@@ -22,7 +22,6 @@ mod revisions;
 mod settings;
 mod show;
 mod tags;
-mod tenancy;
 mod unsupported;
 mod unused_settings;
 mod updates;

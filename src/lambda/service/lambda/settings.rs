@@ -87,7 +87,6 @@ impl Target<'_> {
         Answer::json(200, members)
     }
 
-    /// Functions of earlier releases allow loops.
     pub(super) fn get_function_recursion_config(&self, text: &str) -> Result<Answer, Error> {
         let name = self.read_unqualified(text)?;
         let found = self.stored(&name)?;

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use time::OffsetDateTime;
 use time::macros::format_description;
 
-use super::{Target, code, revisions, tenancy, unused_settings};
+use super::{Target, code, revisions, unused_settings};
 use turnpike_control::wire::{Error, Members};
 use turnpike_identity::sigv4::hex_sha256;
 use turnpike_model::function::{Alias, FunctionName, LATEST, Version};
@@ -39,7 +39,7 @@ impl Target<'_> {
         let variables = self.variables(name, version)?;
         let layer = |it: &Content| json!({"Arn": it.arn, "CodeSize": it.code.size});
         let dead_letters = version.dead_letter.as_ref().map(|arn| json!({"TargetArn": arn}));
-        let tenancy = || json!({"TenantIsolationMode": tenancy::PER_TENANT});
+        let tenancy = || json!({"TenantIsolationMode": "PER_TENANT"});
         let members = Members::new()
             .set("FunctionName", name.as_str())
             .set("FunctionArn", self.arn(name, qualifier))

@@ -69,7 +69,7 @@ impl Target<'_> {
         )?;
         self.apply_dead_letters(&mut function.latest)?;
         let (before, latest) = (&found.value.latest, &mut function.latest);
-        let (layers, edit) = self.find_layers(&before.layers).await?;
+        let (layers, edit) = self.find_layers(&before.layers)?;
         if !layers.is_empty() && layers != before.layers {
             attachment::check_size(&layers, code::unpacked(self.control, &before.code).await?)?;
         }

@@ -44,13 +44,7 @@ pub(super) fn keep(
     let described = command.is_previewed.then(|| after.clone());
     let mut inherited = Vec::new();
     if command.keeping != Keeping::Nothing {
-        let drops_protection = Keeper::drops_protection(command.keeping, has_record);
-        let keeper = Keeper {
-            current: &current,
-            declared: &declared,
-            stated: &description.stated,
-            drops_protection,
-        };
+        let keeper = Keeper { current: &current, declared: &declared, stated: &description.stated };
         inherited = keeper.keep(&mut after);
         outlines::restore(description, &after, before)?;
     }

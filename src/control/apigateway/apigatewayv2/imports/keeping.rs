@@ -33,14 +33,11 @@ pub(super) fn keep(
     let mut inherited = Vec::new();
     if command.keeping != Keeping::Nothing {
         let declared = &Declared::recorded(annotations, Outline::default());
-        let has_record = !annotations.declared.is_empty();
-        let drops_protection = Keeper::drops_protection(command.keeping, has_record);
-        if has_record {
+        if !annotations.declared.is_empty() {
             record = record.without_own(declared, &current);
         }
         separate_integrations(&current, declared, &mut merged);
-        inherited =
-            Keeper { current: &current, declared, stated, drops_protection }.keep(&mut merged);
+        inherited = Keeper { current: &current, declared, stated }.keep(&mut merged);
         restore(after, &merged)?;
     }
     if let Some(origins) = &command.cors {

@@ -23,14 +23,13 @@ use crate::openapi::import::http::{self, HttpDescription};
 use crate::openapi::import::{Options, Report};
 use crate::own_tags;
 use difference::Difference;
-use turnpike_catalog::{Edit, Feature, keys};
+use turnpike_catalog::{Edit, keys};
 use turnpike_control::Context;
 use turnpike_control::system_tags;
 use turnpike_control::wire::{Answer, Error, Members};
 use turnpike_model::annotations::{Annotations, Declarations};
 use turnpike_model::http::{Protocol, Snapshot};
 use turnpike_model::id::ApiId;
-use turnpike_model::rest::TransferMode;
 use turnpike_model::tags::TagHolder;
 use turnpike_model::work;
 
@@ -56,7 +55,6 @@ impl Target<'_> {
     /// Makes an API without stages in one commit, and nothing if the document has a problem.
     pub(super) async fn import_api(&self, context: &Context) -> Result<Answer, Error> {
         check_imported_tags(context)?;
-        self.require(Feature::HTTP_APIS).await?;
         let mut api =
             apis::new(Protocol::Http, self.as_v1().untitled(), self.control.clock.seconds());
         api.region = self.control.home_of(self.call);
@@ -109,12 +107,6 @@ impl Target<'_> {
         let links = self.check_merged(&after, &mut report);
         let mut warnings =
             report.accept(v1.is_set("failOnWarnings")).map_err(Error::bad_request)?;
-        let mut integrations = after.integrations.iter().map(|found| &found.integration);
-        if let Some(streamed) =
-            integrations.find(|it| it.transfer_mode == Some(TransferMode::Stream))
-        {
-            self.check_streaming(streamed, None).await?;
-        }
         let annotations = annotations.filter(annotations::fits).unwrap_or_else(|| {
             warnings.push(format!("the document: {}", annotations::TOO_LARGE));
             Annotations::default()

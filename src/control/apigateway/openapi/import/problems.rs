@@ -8,7 +8,7 @@ const MAX_TOLD: usize = 100;
 /// What was found wrong.
 #[derive(Debug, Default, PartialEq)]
 pub(crate) struct Report {
-    /// Whether harmless faults that earlier releases imported are only remarks.
+    /// Whether harmless faults that AWS rejects are only remarks.
     is_lenient: bool,
     information: Findings,
     warnings: Findings,

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::super::{Target, code, errors};
 use super::supplied;
-use turnpike_catalog::{Catalog, Documents, Edit, Feature, Key, keys};
+use turnpike_catalog::{Catalog, Documents, Edit, Key, keys};
 use turnpike_control::access::{Need, Needs};
 use turnpike_control::wire::Error;
 use turnpike_functions::archive::MAX_UNPACKED;
@@ -67,7 +67,7 @@ impl Target<'_> {
 
     /// Finds the `Layers` of a call, and returns them with an edit that relies on their existence.
     /// The `present` layers are returned if the call has none, and stay usable after their deletion.
-    pub(in crate::lambda) async fn find_layers(
+    pub(in crate::lambda) fn find_layers(
         &self,
         present: &[Content],
     ) -> Result<(Vec<Content>, Edit), Error> {
@@ -102,9 +102,6 @@ impl Target<'_> {
             }
             layers.push(Content { arn: text.clone(), ..content });
             edit = edit.and(condition);
-        }
-        if !layers.is_empty() {
-            self.control.catalog.require(Feature::LAYERS).await.map_err(errors::invalid)?;
         }
         Ok((layers, edit))
     }
