@@ -1,6 +1,6 @@
 # Prometheus rules. docs/alerts.md has a runbook for each alert.
 # Summaries look up the names of their subjects. As a label, a name would restart the alert after a
-# rename, and nodes of older releases do not export every name.
+# rename.
 groups:
   - name: turnpike-runbooks
     rules:
@@ -151,8 +151,7 @@ groups:
           runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikeapplylag'
       - alert: TurnpikeDiskFillsUp
         expr: |
-          predict_linear(turnpike_store_free_bytes[6h], 2 * 24 * 3600)
-            < (turnpike_store_reserve_bytes or 0 * turnpike_store_free_bytes)
+          predict_linear(turnpike_store_free_bytes[6h], 2 * 24 * 3600) < turnpike_store_reserve_bytes
           and turnpike_store_free_bytes < turnpike_store_free_bytes offset 6h
           and turnpike_store_free_bytes < turnpike_store_free_bytes offset 1h
           or turnpike_store_free_bytes < 2 * turnpike_store_reserve_bytes
@@ -213,13 +212,8 @@ groups:
           runbook: docs/alerts.md#turnpikenoderestarts
           runbook_url: '{{ range query `turnpike:runbooks` }}{{ .Labels.url }}{{ end }}#turnpikenoderestarts'
       - alert: TurnpikeMixedReleases
-        # Releases before 0.3.0 do not export their version, and count as one release.
         expr: |
-          count by (namespace, job) (
-            group by (namespace, job, version) (
-              turnpike_build_info or on (namespace, job, instance) turnpike_raft_term
-            )
-          ) > 1
+          count by (namespace, job) (group by (namespace, job, version) (turnpike_build_info)) > 1
         for: 1h
         labels: {severity: warning}
         annotations:

@@ -38,7 +38,7 @@ get a label with the name and a hash. A longer name is kept if a release already
 {{- define "turnpike.backupSecret" -}}
 {{- if .Values.backup.secret }}
 {{- .Values.backup.secret }}
-{{- else if and .Values.backup.schedule (not (include "turnpike.isOldImage" .)) }}
+{{- else if .Values.backup.schedule }}
 {{- include "turnpike.name" . }}-backup-user
 {{- end }}
 {{- end }}
@@ -46,7 +46,7 @@ get a label with the name and a hash. A longer name is kept if a release already
 {{- /* The nodes' ServiceAccount. */ -}}
 {{- define "turnpike.serviceAccount" -}}
 {{- $account := .Values.serviceAccount }}
-{{- $account.name | default (ternary (include "turnpike.name" .) "default" (dig "create" true $account)) }}
+{{- $account.name | default (ternary (include "turnpike.name" .) "default" $account.create) }}
 {{- end }}
 
 {{- define "turnpike.image" -}}
@@ -55,11 +55,6 @@ get a label with the name and a hash. A longer name is kept if a release already
 {{- if or .tag (not .digest) }}:{{ .tag | default $.Chart.AppVersion }}{{ end }}
 {{- with .digest }}@{{ . }}{{ end }}
 {{- end }}
-{{- end }}
-
-{{- /* Whether the image is older than 0.3.0, which added the upgrade check and the backup user. */ -}}
-{{- define "turnpike.isOldImage" -}}
-{{- if regexMatch "^v?0\\.[12]\\.[0-9]" .Values.image.tag }}yes{{ end }}
 {{- end }}
 
 {{- /* The labels that select nodes. Kubernetes does not allow changes to a selector. */ -}}

@@ -26,11 +26,6 @@
 {{- if .Values.proxyProtocol }}
 - {name: TURNPIKE_PROXY_PROTOCOL, value: "true"}
 {{- end }}
-{{- include "turnpike.settingsEnv" . }}
-{{- end }}
-
-{{- /* The variables from the values `settings` and `env`. */ -}}
-{{- define "turnpike.settingsEnv" -}}
 {{- range $flag, $value := .Values.settings }}
 {{- if not (and (kindIs "slice" $value) (empty $value)) }}
 - name: TURNPIKE_{{ $flag | upper | replace "-" "_" }}

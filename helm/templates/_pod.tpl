@@ -2,18 +2,16 @@
 The section's maps are merged into the top-level ones, and its other values replace them. */ -}}
 {{- define "turnpike.options" -}}
 {{- $values := .chart.Values }}
-{{- /* `helm upgrade --reuse-values` from 0.2.0 omits these defaults of values.yaml. */}}
-{{- $options := dict
-  "podSecurityContext" (dict "runAsNonRoot" true "runAsUser" 65532 "runAsGroup" 65532 "fsGroup" 65532 "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault"))
-  "securityContext" (dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL"))) }}
-{{- /* With those values, which have no fullnameOverride, Helm has not merged the defaults in. */}}
-{{- $isReused := not (hasKey $values "fullnameOverride") }}
-{{- $top := dict }}
-{{- range list "podLabels" "podAnnotations" "nodeSelector" "affinity" "tolerations" "topologySpreadConstraints" "priorityClassName" "podSecurityContext" "securityContext" "extraEnv" "envFrom" "extraVolumes" "extraVolumeMounts" }}
-{{- if hasKey $values . }}{{ $_ := set (ternary $top $options $isReused) . (get $values . | deepCopy) }}{{ end }}
+{{- /* `helm upgrade --reuse-values` keeps the defaults of the chart that was first installed. Without
+today's defaults, pods could lose their security contexts. */}}
+{{- if not (hasKey $values "apply") }}
+{{- fail "the values lack this chart's defaults; upgrade with --reset-then-reuse-values instead of --reuse-values" }}
 {{- end }}
-{{- range $layer := list $top (get $values .section | default dict) }}
-{{- range $name, $value := $layer }}
+{{- $options := dict }}
+{{- range list "podLabels" "podAnnotations" "nodeSelector" "affinity" "tolerations" "topologySpreadConstraints" "priorityClassName" "podSecurityContext" "securityContext" "extraEnv" "envFrom" "extraVolumes" "extraVolumeMounts" }}
+{{- if hasKey $values . }}{{ $_ := set $options . (get $values . | deepCopy) }}{{ end }}
+{{- end }}
+{{- range $name, $value := get $values .section }}
 {{- $base := get $options $name }}
 {{- if and (kindIs "map" $value) (kindIs "map" $base) }}
 {{- range $key, $item := $value }}
@@ -22,7 +20,6 @@ The section's maps are merged into the top-level ones, and its other values repl
 {{- end }}
 {{- else }}
 {{- $_ := set $options $name $value }}
-{{- end }}
 {{- end }}
 {{- end }}
 {{- toJson $options }}
@@ -45,7 +42,7 @@ metadata:
     {{- toYaml . | nindent 4 }}
   {{- end }}
 spec:
-  {{- with .serviceAccount | default ($values.jobs | default dict).serviceAccountName }}
+  {{- with .serviceAccount | default $values.jobs.serviceAccountName }}
   serviceAccountName: {{ quote . }}
   {{- end }}
   automountServiceAccountToken: false
@@ -107,8 +104,7 @@ volumeMounts:
   {{- toYaml . | nindent 2 }}
 {{- end }}
 resources:
-  {{- /* The default for jobs, which `helm upgrade --reuse-values` from 0.2.0 omits. */}}
-  {{- $options.resources | default (dict "requests" (dict "cpu" "10m" "memory" "32Mi") "limits" (dict "cpu" "500m" "memory" "128Mi")) | toYaml | nindent 2 }}
+  {{- toYaml $options.resources | nindent 2 }}
 {{- end }}
 
 {{- /* The variables with the root credentials. Takes the name of a Secret. */ -}}
@@ -126,8 +122,8 @@ resources:
 {{- end }}
 
 {{- /* A Job that calls the running nodes before an upgrade. Takes `chart`, `suffix`, `weight`, and
-`commands`, which has the arguments of each container by its name. A Job with `isReport` gets the nodes'
-settings, runs once, and also shows its output when it succeeds. */ -}}
+`commands`, which has the arguments of each container by its name. A Job with `isReport` runs once, and
+also shows its output when it succeeds. */ -}}
 {{- define "turnpike.preUpgradeJob" -}}
 {{- $chart := .chart }}
 {{- /* The upgrade may switch to a Secret whose credentials the nodes do not have yet. */}}
@@ -144,7 +140,6 @@ settings, runs once, and also shows its output when it succeeds. */ -}}
 {{- if .isReport }}
 {{- $_ := set $annotations "helm.sh/hook-output-log-policy" "hook-failed,hook-succeeded" }}
 {{- $_ := set $annotations "helm.sh/hook-delete-policy" "before-hook-creation" }}
-{{- $env = concat $env (include "turnpike.settingsEnv" $chart | fromYamlArray) }}
 {{- end -}}
 apiVersion: batch/v1
 kind: Job

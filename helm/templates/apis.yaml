@@ -1,13 +1,10 @@
 {{- /* Applies the API files in `apis` after each installation and upgrade. */ -}}
 {{- with .Values.apis }}
-{{- $options := $.Values.apply | default dict }}
+{{- $options := $.Values.apply }}
 {{- $name := include "turnpike.name" $ }}
 {{- $map := include "turnpike.fit" (list $name "-apis" 63) }}
 {{- $admin := printf "--admin-url=%s" (include "turnpike.adminUrl" $) }}
 {{- $env := include "turnpike.rootCredentials" (include "turnpike.secret" $) | fromYamlArray }}
-{{- if regexMatch "^v?0\\.[1-4]\\.[0-9]" $.Values.image.tag }}
-{{- fail (printf "apis requires Turnpike 0.5.0 or later, but image.tag is %s" $.Values.image.tag) }}
-{{- end }}
 apiVersion: v1
 kind: ConfigMap
 {{ include "turnpike.metadata" (dict "chart" $ "name" $map) }}

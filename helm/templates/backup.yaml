@@ -2,7 +2,7 @@
 {{- if .schedule }}
 {{- $name := include "turnpike.name" $ }}
 {{- $secret := include "turnpike.backupSecret" $ }}
-{{- if and $secret (not .secret) }}
+{{- if not .secret }}
 {{- $key := lookup "v1" "Secret" $.Release.Namespace $secret | dig "data" "backup-key" "" }}
 apiVersion: v1
 kind: Secret
@@ -35,25 +35,16 @@ spec:
                 - cluster
                 - backup
                 - --admin-url={{ include "turnpike.adminUrl" $ }}
-                {{- $env := list }}
-                {{- if $secret }}
                 - /backups/{{ $name }}
                 - --dated
                 {{- with .keep }}
                 - --keep={{ int64 . }}
                 {{- end }}
                 {{- /* The empty session token overrides one from envFrom. */}}
-                {{- $env = list
+                {{- $env := list
                   (dict "name" "AWS_ACCESS_KEY_ID" "value" "TURNPIKEBACKUPUSER")
                   (dict "name" "AWS_SECRET_ACCESS_KEY" "valueFrom" (dict "secretKeyRef" (dict "name" $secret "key" "backup-key")))
                   (dict "name" "AWS_SESSION_TOKEN" "value" "") }}
-                {{- else }}
-                {{- /* Releases before 0.3.0 have neither the backup user nor --dated. */}}
-                - /backups/$(POD_NAME)
-                - --force
-                {{- $env = include "turnpike.rootCredentials" (include "turnpike.secret" $) | fromYamlArray }}
-                {{- $env = append $env (dict "name" "POD_NAME" "valueFrom" (dict "fieldRef" (dict "fieldPath" "metadata.name"))) }}
-                {{- end }}
               {{- $mount := dict "name" "backups" "mountPath" "/backups" }}
               {{- include "turnpike.container" (dict "chart" $ "section" "jobs" "env" $env "mounts" (list $mount)) | nindent 14 }}
 {{- end }}

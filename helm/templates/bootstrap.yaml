@@ -23,7 +23,7 @@ spec:
     {{- /* The pod gets the voters' options, because its placement decides where the volume is. */}}
     {{- $volume := dict "name" "data" "persistentVolumeClaim" (dict "claimName" $claim) }}
     {{- /* A ServiceAccount that the chart creates does not exist yet. */}}
-    {{- $account := ternary "" (include "turnpike.serviceAccount" .) (dig "create" true .Values.serviceAccount) }}
+    {{- $account := ternary "" (include "turnpike.serviceAccount" .) .Values.serviceAccount.create }}
     {{- include "turnpike.nodePod" (dict "chart" . "section" "voters" "isBootstrap" true "labels" (include "turnpike.labels" . | fromYaml) "volumes" (list $volume) "serviceAccount" $account) | nindent 4 }}
       restartPolicy: OnFailure
       initContainers:

@@ -1,6 +1,6 @@
 {{- if .Values.learners.enabled }}
 {{- $name := include "turnpike.learnerName" . }}
-{{- $kind := .Values.learners.kind | default "StatefulSet" }}
+{{- $kind := .Values.learners.kind }}
 {{- $flags := list "--learner" (printf "--join=%s" (include "turnpike.members" .)) }}
 {{- /* A StatefulSet's pods come back as the same members. A Deployment's pods never come back. */}}
 {{- if eq $kind "Deployment" }}

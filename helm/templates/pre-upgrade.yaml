@@ -7,27 +7,14 @@
 {{- /* Restarting a voter while another is down can cost the cluster its majority. Argo CD also runs
 upgrade hooks before the first installation, for which it sets both `secret` and `bootstrap`. */}}
 {{- $isFirstSync := and .Release.IsInstall .Values.bootstrap .Values.secret }}
-{{- $check := .Values.upgradeCheck | default dict }}
-{{- if and (dig "enabled" true $check) (not $isFirstSync) (not (include "turnpike.isOldImage" .)) }}
+{{- if and .Values.upgradeCheck.enabled (not $isFirstSync) }}
 {{- $args := list "cluster" "status" (printf "--check-voters=%d" (min $before $voters | max 1)) $admin }}
 {{ include "turnpike.preUpgradeJob" (dict "chart" . "suffix" "-upgrade-check" "weight" -3 "commands" (dict "check" $args)) }}
 ---
-{{- /* The new image lists what will behave differently. Release 0.4.0 added the command. */}}
-{{- if not (regexMatch "^v?0\\.3\\.[0-9]" .Values.image.tag) }}
-{{- $args := list "upgrade" "check" "--if-older" $admin }}
-{{- with .Values.trustedProxies }}{{ $args = append $args (print "--trusted-proxies=" (join "," .)) }}{{ end }}
-{{- if .Values.proxyProtocol }}{{ $args = append $args "--proxy-protocol" }}{{ end }}
-{{- if .Values.tlsSecret }}{{ $args = append $args "--tls-gateway=0.0.0.0:8443" }}{{ end }}
-{{- /* The Job has less memory than a node. Release 0.5.0 added the flag. */}}
-{{- $memory := ((.Values.voters.resources).limits).memory | toString }}
-{{- $unit := regexFind "[MG]i?$" $memory }}
-{{- if and $unit (not (regexMatch "^v?0\\.4\\.[0-9]" .Values.image.tag)) }}
-{{- $mib := mulf (trimSuffix $unit $memory) (get (dict "M" 0.9537 "Mi" 1 "G" 953.7 "Gi" 1024) $unit) }}
-{{- $args = append $args (printf "--node-memory-mib=%d" (int $mib)) }}
-{{- end }}
-{{- if $check.acceptFindings }}{{ $args = append $args "--accept-findings" }}{{ end }}
+{{- /* The new image converts a copy of the cluster's data, and lists what needs action. */}}
+{{- $args = list "upgrade" "check" "--if-older" $admin }}
+{{- if .Values.upgradeCheck.acceptFindings }}{{ $args = append $args "--accept-findings" }}{{ end }}
 {{ include "turnpike.preUpgradeJob" (dict "chart" . "suffix" "-upgrade-report" "weight" -2 "isReport" true "commands" (dict "report" $args)) }}
-{{- end }}
 {{- end }}
 ---
 {{- /* The upgrade makes the running nodes' next secret the only one, so the cluster must switch. */}}
@@ -42,7 +29,7 @@ upgrade hooks before the first installation, for which it sets both `secret` and
 {{- range untilStep $voters $before 1 }}
 {{- $_ := set $leaving (printf "voter-%d" .) (printf "%s-%d" $name .) }}
 {{- end }}
-{{- if eq (.Values.learners.kind | default "") "Deployment" }}
+{{- if eq .Values.learners.kind "Deployment" }}
 {{- $learners := include "turnpike.learnerName" . }}
 {{- range until (include "turnpike.runningReplicas" (list . $learners) | int) }}
 {{- $_ := set $leaving (printf "learner-%d" .) (printf "%s-%d" $learners .) }}

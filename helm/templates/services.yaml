@@ -4,7 +4,7 @@
 {{- range list "ipFamilies" "ipFamilyPolicy" }}
 {{- if get $service . }}{{ $_ := set $families . (get $service .) }}{{ end }}
 {{- end }}
-{{- if dig "create" true .Values.serviceAccount }}
+{{- if .Values.serviceAccount.create }}
 apiVersion: v1
 kind: ServiceAccount
 {{ include "turnpike.metadata" (dict "chart" . "name" (include "turnpike.serviceAccount" .) "annotations" .Values.serviceAccount.annotations) }}

@@ -20,13 +20,13 @@
 {{- end }}
 {{- end }}
 
-{{- if and (not (dig "create" true $values.serviceAccount)) $values.serviceAccount.annotations }}
+{{- if and (not $values.serviceAccount.create) $values.serviceAccount.annotations }}
 {{- fail "serviceAccount.annotations requires serviceAccount.create; annotate the existing ServiceAccount instead" }}
 {{- end }}
 {{- if and $values.service.tlsNodePort (not $values.tlsSecret) }}
 {{- fail "service.tlsNodePort requires tlsSecret" }}
 {{- end }}
-{{- $isDeployment := eq ($values.learners.kind | default "") "Deployment" }}
+{{- $isDeployment := eq $values.learners.kind "Deployment" }}
 {{- if and $values.learners.timeoutSeconds (not $isDeployment) }}
 {{- fail "learners.timeoutSeconds requires learners.kind=Deployment" }}
 {{- end }}
@@ -34,12 +34,8 @@
 {{- fail "learners.min must not be greater than learners.max" }}
 {{- end }}
 
-{{- if include "turnpike.isOldImage" . }}
-{{- range $name, $isSet := dict "learners.kind=Deployment" $isDeployment "nextSecret" $values.nextSecret "backup.keep" $values.backup.keep "backup.secret" $values.backup.secret }}
-{{- if $isSet }}
-{{- fail (printf "%s requires Turnpike 0.3.0 or later, but image.tag is %s" $name $values.image.tag) }}
-{{- end }}
-{{- end }}
+{{- if regexMatch "^v?0\\.[1-4]\\.[0-9]" $values.image.tag }}
+{{- fail (printf "this chart requires Turnpike 0.5.0 or later, but image.tag is %s; use the chart of that release" $values.image.tag) }}
 {{- end }}
 
 {{- /* If one of the last two voters failed to leave, the remaining one would have no majority. */}}
@@ -52,7 +48,7 @@
 {{- $wanted := include "turnpike.secret" . }}
 {{- $current := include "turnpike.runningSecret" (list . "TURNPIKE_CLUSTER_SECRET") }}
 {{- $next := include "turnpike.runningSecret" (list . "TURNPIKE_NEXT_CLUSTER_SECRET") }}
-{{- if and $current (ne $wanted $current) (ne $wanted $next) (dig "enabled" true ($values.upgradeCheck | default dict)) }}
+{{- if and $current (ne $wanted $current) (ne $wanted $next) $values.upgradeCheck.enabled }}
 {{- $before := lookup "v1" "Secret" .Release.Namespace $current | dig "data" "cluster-secret" "" }}
 {{- $after := lookup "v1" "Secret" .Release.Namespace $wanted | dig "data" "cluster-secret" "" }}
 {{- if and $before $after (ne $before $after) }}

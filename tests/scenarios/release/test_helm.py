@@ -123,9 +123,8 @@ REFUSED = {
     "a label of a selector": ({"podLabels": {"turnpike/role": "voter"}}, "turnpike/role"),
     "a node port of a ClusterIP": ({"service": {"nodePort": 30080}}, "/service/nodePort"),
     "a timeout without effect": ({"learners": {"timeoutSeconds": 9}}, "kind=Deployment"),
-    "a feature that the image lacks": ({"image": {"tag": "0.2.0"}, "nextSecret": "a"}, "0.3.0"),
+    "an image that is too old": ({"image": {"tag": "0.4.0"}}, "0.5.0 or later"),
     "a variable that has a setting": ({"env": [{"name": "TURNPIKE_ADMIN_AUTH"}]}, "/env/0/name"),
-    "APIs for an image without files": ({"image": {"tag": "0.4.0"}, "apis": {"a": {}}}, "0.5.0"),
     "no private network": ({"privateNetworks": []}, "/privateNetworks"),
     "the PROXY protocol without proxies": ({"proxyProtocol": True}, "/trustedProxies"),
     "a traffic policy without external traffic": (
@@ -480,6 +479,16 @@ def test_an_upgrade_checks_the_voters_and_tells_surplus_ones_to_leave(before, af
     address = "--admin-url=http://turnpike-%d.turnpike-peers.gateways.svc:9000"
     assert args == [["cluster", "leave", "--when-stopped", address % pod] for pod in leave]
     assert {"when-stopped", "admin-url"} <= flags_of("cluster", "leave")
+
+
+@pytest.mark.parametrize(("accepts", "flags"), [(False, []), (True, ["--accept-findings"])])
+def test_the_upgrade_check_gets_no_settings_of_the_nodes(accepts, flags):
+    values = VALUES["settings"] | VALUES["everything"] | VALUES["certificates"]
+    manifests = render(values=values | {"upgradeCheck": {"acceptFindings": accepts}})
+    (report,) = (it for it in containers(manifests) if it["name"] == "report")
+    admin = "--admin-url=http://turnpike-admin.gateways.svc:9000"
+    assert report["args"] == ["upgrade", "check", "--if-older", admin, *flags]
+    assert all(entry["name"].startswith("TURNPIKE_ROOT_") for entry in report["env"])
 
 
 @pytest.mark.parametrize(

@@ -11,19 +11,18 @@ import yaml
 from websockets.exceptions import ConnectionClosed
 
 import sockets
-from charts import CHART, RELEASED_CHARTS, needs_helm
+from charts import CHART, PREVIOUS_CHART, needs_helm
 from conftest import BINARY, eventually, fetch, serve
 from kubernetes_cluster import SMALL, CommandFailed, Release, Traffic
 from kubernetes_machine import IPV4, IPV6, IS_FETCHED, machine
 from manual import block
-from releases import PREVIOUS, PREVIOUS_VERSION, SECOND, needs_previous, needs_second
+from releases import PREVIOUS, PREVIOUS_VERSION, needs_previous
 from resumable import Crowd, needs_clients
 from shrinking import Callers, Seller, admitted, states
 
 pytestmark = [
     needs_helm,
     needs_previous,
-    needs_second,
     pytest.mark.skipif(os.geteuid() != 0, reason="only root can run Kubernetes"),
     pytest.mark.skipif(not IS_FETCHED, reason="run `tests/fetch-tools kubernetes`"),
 ]
@@ -42,7 +41,7 @@ TRIAL = {
 def kubernetes(request, tmp_path_factory):
     """The working directory of a cluster with the class's addresses."""
     work = tmp_path_factory.mktemp("kubernetes")
-    binaries = {VERSION: BINARY, PREVIOUS_VERSION: PREVIOUS, "0.2.0": SECOND}
+    binaries = {VERSION: BINARY, PREVIOUS_VERSION: PREVIOUS}
     with machine(work, binaries, request.cls.addresses):
         yield work
 
@@ -95,7 +94,7 @@ class TestThreeVoters:
     def release(self, kubernetes):
         """Installed by the previous release, and upgraded under load."""
         with new_release(kubernetes, "gateways", BACKUPS) as release:
-            release.upgrade(chart=RELEASED_CHARTS[PREVIOUS_VERSION])
+            release.upgrade(chart=PREVIOUS_CHART)
             release.cluster, release.traffic = release.settled(3), Traffic(release)
             with release.traffic:
                 release.upgrade()
@@ -230,21 +229,25 @@ class TestThreeVoters:
             service.command("cluster", "remove", node).check_returncode()
         release.upgrade()
 
-    def test_an_upgrade_from_an_earlier_chart_reports_what_it_changes(self, kubernetes):
-        """It has a release of its own, here because the chart of 0.2.0 needs IPv4."""
+    def test_an_upgrade_stops_at_a_finding_until_it_is_accepted(self, kubernetes):
+        """The scenario has a release of its own."""
         with new_release(kubernetes, "earlier", {}) as release:
-            # That chart's default tag is 0.1.0.
-            pinned = {"image": {"tag": "0.2.0"}}
-            release.upgrade(pinned, chart=RELEASED_CHARTS["0.2.0"])
+            release.upgrade(chart=PREVIOUS_CHART)
             cluster = release.settled(3)
             # First only the chart, as with a values file that pins the image.
             release.values["backup"] = {"schedule": "0 3 1 1 *", "claim": "backups"}
-            release.upgrade(pinned)
+            release.upgrade({"image": {"tag": PREVIOUS_VERSION}})
             assert release.settled(3) == cluster
             assert len(back_up(release, "before")) == 1
-            # The API is never called. Later releases do not connect to its backend.
-            backend = {"type": "http_proxy", "httpMethod": "GET", "uri": "http://169.254.10.10"}
+            # Behavior version 0.2 has no safe conversion of this setting. The API is never called.
+            backend = {"type": "http_proxy", "httpMethod": "GET", "uri": "https://127.0.0.1:1"}
+            backend["tlsConfig"] = {"insecureSkipVerification": True}
             serve(release.service(), {"/a": {"GET": (backend, {})}})
+            client = release.service().client()
+            (api,) = (it["id"] for it in client.get_rest_apis()["items"])
+            arn = f"arn:aws:apigateway:us-east-1::/restapis/{api}"
+            client.tag_resource(resourceArn=arn, tags={"turnpike:behavior-version": "0.2"})
+            client.create_deployment(restApiId=api, stageName="prod")
             with pytest.raises(CommandFailed, match="acceptFindings=true"):
                 release.upgrade()
             release.upgrade({"upgradeCheck": {"acceptFindings": True}})

@@ -9,7 +9,7 @@ import kubernetes_validate
 import pytest
 import yaml
 
-from charts import CHART, RELEASED_CHARTS, containers, hook, needs_helm, of_kind, pods, render
+from charts import CHART, PREVIOUS_CHART, containers, hook, needs_helm, of_kind, pods, render
 from kubernetes_api import render_for
 
 pytestmark = needs_helm
@@ -236,9 +236,8 @@ OLD_VALUES = EVERY_POD | {
     ],
     ids=["all features", "backups", "defaults", "no suffix"],
 )
-@pytest.mark.parametrize("version", RELEASED_CHARTS)
-def test_an_existing_release_keeps_its_names_and_immutable_fields(release, values, version):
-    before = render(values=values, name=release, chart=RELEASED_CHARTS[version])
+def test_an_existing_release_keeps_its_names_and_immutable_fields(release, values):
+    before = render(values=values, name=release, chart=PREVIOUS_CHART)
     after = render(values=values, name=release)
     assert immutable(before).items() <= immutable(after).items()
     nodes = [containers(of_kind(manifests, "StatefulSet")) for manifests in (before, after)]
@@ -264,12 +263,22 @@ CONTEXTS = {
 
 
 @pytest.mark.parametrize("values", [OLD_VALUES, CONTEXTS], ids=["old values", "new values"])
-@pytest.mark.parametrize("version", RELEASED_CHARTS)
-def test_reusing_the_values_of_a_release_gives_the_same_manifests(tmp_path, values, version):
+def test_reusing_the_values_of_a_release_gives_the_same_manifests(tmp_path, values):
     """`helm upgrade --reuse-values` replaces the chart's defaults with the old ones."""
     chart = shutil.copytree(CHART, tmp_path / "chart")
-    with tarfile.open(RELEASED_CHARTS[version]) as archive:
+    with tarfile.open(PREVIOUS_CHART) as archive:
         (chart / "values.yaml").write_bytes(archive.extractfile("helm/values.yaml").read())
     reused, fresh = (render(values=values, chart=it) for it in (chart, CHART))
     for one, other in zip(reused, fresh, strict=True):
         assert one == other or one["kind"] == "Secret"
+
+
+def test_values_without_the_defaults_of_the_previous_chart_are_rejected(tmp_path):
+    """A release keeps its first chart's defaults if every upgrade has used `--reuse-values`."""
+    chart = shutil.copytree(CHART, tmp_path / "chart")
+    defaults = yaml.safe_load((chart / "values.yaml").read_text())
+    for name in ("apis", "apply", "jobs", "upgradeCheck", "podSecurityContext", "securityContext"):
+        del defaults[name]
+    (chart / "values.yaml").write_text(yaml.safe_dump(defaults))
+    with pytest.raises(AssertionError, match="upgrade with --reset-then-reuse-values"):
+        render(chart=chart)

@@ -9,11 +9,7 @@ import pytest
 import yaml
 
 CHART = pathlib.Path(__file__).parents[3] / "helm"
-RELEASED_CHARTS = {
-    "0.2.0": CHART.parent / "tests/released/71f42e1/chart.tgz",
-    "0.3.0": CHART.parent / "tests/released/126afe7/chart.tgz",
-    "0.4.0": CHART.parent / "tests/released/b34ef75/chart.tgz",
-}
+PREVIOUS_CHART = CHART.parent / "tests/released/ec30d97/chart.tgz"
 LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 needs_helm = pytest.mark.skipif(
     not shutil.which("helm"),
