@@ -228,7 +228,7 @@ fn target(Arguments { data, admin_url, region, .. }: &Arguments) -> anyhow::Resu
                 ));
             }
             let (credentials, gateway) = (left.credentials(), Some(left.endpoint.clone()));
-            let emulator = if left.forwards { gateway.clone() } else { left.aws_endpoint };
+            let emulator = left.aws_endpoint.and(gateway.clone());
             let (admin, region) = (left.endpoint, left.region);
             Ok(Target {
                 admin,
@@ -257,10 +257,8 @@ fn of_cluster(url: &str, region: Option<&str>) -> anyhow::Result<Target> {
         None => block_on(remote.get(STATUS))
             .context("can't read the region from the cluster status (--region avoids this call)")?,
     };
-    let region = region.or(status["region"].as_str()).context(
-        "the node runs an earlier release that does not report its region; pass --admin-url and \
-         --region",
-    )?;
+    let region =
+        region.or(status["region"].as_str()).context("the status has no region; pass --region")?;
     let (admin, region) = (url.trim_end_matches('/').to_owned(), region.to_owned());
     let emulator = (status["forwards"] == true).then(|| admin.clone());
     Ok(Target {

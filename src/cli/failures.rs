@@ -59,13 +59,8 @@ pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
         path += &format!("&status={}", encoded(status));
     }
     let list = explain_stage(&remote, &api, &arguments.stage, remote.get(&path).await).await?;
-    for (field, why) in [
-        ("unreachableNodes", "did not respond"),
-        ("unsupportedNodes", "runs a release that does not record failures"),
-    ] {
-        for node in items(&list[field]) {
-            output::mention(format!("warning: the list is incomplete: node {node} {why}"));
-        }
+    for node in items(&list["unreachableNodes"]) {
+        output::mention(format!("warning: the list is incomplete: node {node} did not respond"));
     }
     let rows: Vec<_> = items(&list["failures"]).iter().map(row).collect();
     let head = ["TIME", "REQUEST ID", "NODE", "STATUS", "REQUEST", "TYPE", "REASON"];

@@ -1,5 +1,5 @@
-//! The client of a node's live feeds. Where there is no feed, as with an earlier release or behind
-//! a proxy that rejects upgrades, the command polls the plain route instead.
+//! The client of a node's live feeds. Behind a proxy that rejects WebSocket upgrades, the command
+//! polls the plain route instead.
 
 use std::time::Duration;
 

@@ -56,7 +56,7 @@ pub(super) async fn require_stage(remote: &Remote, api: &str, stage: &str) -> an
         Some(meant) => format!("Expected {}; did you mean {meant}?", names.join(", ")),
         None => format!("Expected {}", names.join(", ")),
     };
-    // Scripts may look for any of these phrases, because each command had its own.
+    // The message begins with AWS's own, which the AWS CLI shows for the same mistake.
     bail!(
         "Invalid stage identifier specified: the stage does not exist. The API {api} has no deployed \
          stage {stage}. {advice}"

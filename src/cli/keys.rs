@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use anyhow::{Context, anyhow, bail};
+use anyhow::{Context, bail};
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
@@ -134,16 +134,13 @@ async fn create(remote: &Remote, name: &str, plan: Option<&str>, expires: Option
     let plan = choose_plan(&all(remote, "/usageplans?", "item").await?, plan)?;
     let mut body = json!({"name": name, "enabled": true});
     if let Some(expires) = expires {
+        remote.require_supported_release().await?;
         body["tags"] = json!({EXPIRES_TAG: rfc3339(expires)});
     }
     let mut key = remote.call("POST", "/apikeys", Some(body)).await?;
     let id = text(&key["id"]);
     let member = json!({"keyId": id, "keyType": "API_KEY"});
-    // An earlier release stores the tag, and ignores it.
-    let joined = match expires.is_some() && key["expirationDate"].is_null() {
-        true => Err(anyhow!("keys of this release cannot expire; upgrade the cluster to 0.5.0")),
-        false => remote.call("POST", &format!("/usageplans/{plan}/keys"), Some(member)).await,
-    };
+    let joined = remote.call("POST", &format!("/usageplans/{plan}/keys"), Some(member)).await;
     if let Err(error) = joined {
         // A key without a plan is of no use. The first error is the one to report.
         let _ = remote.call("DELETE", &format!("/apikeys/{id}"), None).await;

@@ -7,7 +7,6 @@ use std::path::Path;
 use clap::builder::StyledStr;
 use clap::{Arg, Command, CommandFactory};
 
-use turnpike_model::rest::behavior::{DIFFERENCES, Row};
 use turnpike_model::tags::{TAGS, Tag};
 use turnpike_observe::metrics;
 
@@ -35,27 +34,11 @@ fn the_page_of_metrics_is_complete() {
 }
 
 #[test]
-fn the_page_of_behavior_versions_is_complete() {
-    let mut page =
-        "| what differs | since | before | from that version on | before you raise the version |\n\
-                    | --- | --- | --- | --- | --- |\n"
-            .to_owned();
-    for Row { since, subject, before, after, remedy, .. } in &DIFFERENCES {
-        page += &format!("| {subject} | `{since}` | {before} | {after} | {remedy} |\n");
-    }
-    compare("behavior-versions.md", &page);
-}
-
-#[test]
 fn the_page_of_tags_is_complete() {
-    let mut page =
-        "| tag | former name | resources | values | purpose |\n| --- | --- | --- | --- | --- |\n"
-            .to_owned();
+    let mut page = "| tag | resources | values | purpose |\n| --- | --- | --- | --- |\n".to_owned();
     for tag @ Tag { name, expected, purpose, section, .. } in TAGS {
-        let former = if tag.key() == *name { String::new() } else { format!("`{}`", tag.key()) };
         let (resources, values) = (tag.holders_in_words(), expected.replace('*', "`*`"));
-        page +=
-            &format!("| [`{name}`]({section}) | {former} | {resources} | {values} | {purpose} |\n");
+        page += &format!("| [`{name}`]({section}) | {resources} | {values} | {purpose} |\n");
     }
     compare("tags.md", &page);
 }

@@ -49,7 +49,7 @@ pub(super) struct Arguments {
     #[arg(long, env = "TURNPIKE_PUBLIC_URL", value_name = "URL")]
     public_url: Option<PublicUrl>,
     /// The form of APIs' URLs in stack outputs and printed commands, unless --public-url is set. The
-    /// data directory remembers it [default: host, or path for a directory from before 0.4.0]
+    /// data directory remembers it [default: host for a new directory]
     #[arg(long, env = "TURNPIKE_URLS", value_enum)]
     urls: Option<Urls>,
     /// Run Lambda functions as local processes. The value is their working directory, or "on" to
@@ -109,14 +109,12 @@ pub(super) struct Left {
     pub(super) backend_port: u16,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) aws_endpoint: Option<String>,
+    /// A directory that has recorded no form uses paths, which its stacks' outputs already have.
     #[serde(default)]
     pub(super) urls: Urls,
     /// Whether APIs have host names, which a public URL prevents.
     #[serde(default)]
     pub(super) has_hosts: bool,
-    /// Whether the endpoint forwards calls to the emulator, which releases before 0.4.0 do not.
-    #[serde(default)]
-    pub(super) forwards: bool,
 }
 
 impl Left {
@@ -292,7 +290,6 @@ async fn serve(arguments: Arguments) -> anyhow::Result<()> {
         aws_endpoint: arguments.aws_endpoint.clone(),
         urls,
         has_hosts,
-        forwards: arguments.aws_endpoint.is_some(),
     };
     // Locked for as long as this runs: see `running`.
     let _lock = write(&arguments.data, &left)?;

@@ -22,6 +22,7 @@ use turnpike_http::client::{Destinations, Proxy, builder, plain_builder};
 use turnpike_identity::sigv4::{self, Credentials};
 use turnpike_import::Client;
 use turnpike_model::connection::MANAGEMENT_HEADER;
+use turnpike_model::migration::{RELEASE_HEADER, is_at_least};
 use turnpike_observe::clock::Clock;
 
 pub(super) use turnpike_mapping::query::encoded;
@@ -34,6 +35,14 @@ pub(super) const STATUS: &str = "/_turnpike/cluster/status";
 
 /// Maximum length of a quotation from a response that is not a node's, in characters.
 const MAX_QUOTE: usize = 200;
+
+/// The oldest release of a node that the commands support. A backup can be downloaded from any node.
+const OLDEST_NODE: &str = "0.5.0";
+
+/// The error for a node that lacks what a command needs. `what` names the node and what it lacks.
+fn too_old(what: &str) -> String {
+    format!("{what}; upgrade the cluster, or use the `turnpike` command of the cluster's release")
+}
 
 /// A call that failed with an error status.
 #[derive(Debug, thiserror::Error)]
@@ -48,19 +57,27 @@ pub(super) struct Refused {
 }
 
 impl Refused {
-    /// Describes an error response from `url`. `is_typed` is whether the response has the header
+    /// Describes an error response from `url`. `error_type` is the response's header
     /// `x-amzn-ErrorType`, and `listener` names the address that the command needs.
-    fn new(url: &str, status: StatusCode, is_typed: bool, body: &str, listener: &str) -> Self {
+    fn new(
+        url: &str,
+        status: StatusCode,
+        error_type: Option<&str>,
+        body: &str,
+        listener: &str,
+    ) -> Self {
         let error = ServiceError::parse(status.as_u16(), None, body.as_bytes());
         let reason = error.message.as_str();
         // A node's errors always have a type, in a header or in the body. A proxy's do not.
-        let is_from_node = is_typed || !error.code.is_empty();
+        let is_from_node = error_type.is_some() || !error.code.is_empty();
         let message = if !is_from_node || reason.is_empty() {
             let quote = quote(if reason.is_empty() { body } else { reason });
             format!(
                 "{url} returned {status}{quote}; check that this is the {listener} address of a \
                  running node, and that any proxy in between can reach the node"
             )
+        } else if error_type == Some("UnknownOperationException") && url.contains("/_turnpike/") {
+            too_old(&format!("the node has no route for {url}"))
         } else if status == StatusCode::FORBIDDEN {
             format!(
                 "{reason} ({status} from {url}; check your credentials and their permissions, and \
@@ -147,6 +164,25 @@ impl Remote {
     /// The cluster's status at the first call, or null if the caller may not read it.
     pub(super) async fn status(&self) -> &Value {
         self.status.get_or_init(async || self.get(STATUS).await.unwrap_or_default()).await
+    }
+
+    /// Fails if the node is older than [`OLDEST_NODE`]. Such a node accepts some settings and ignores
+    /// them, so commands call this method before a change that decides who may call an API.
+    pub(super) async fn require_supported_release(&self) -> anyhow::Result<()> {
+        // This operation needs no permission. If it fails, the command's own calls report why.
+        let request = query::request("GetCallerIdentity", "2011-06-15", &Value::Null);
+        let sts = self.clone().of_service("sts");
+        let Ok(response) = sts.exchange(request.header("accept", "application/json")).await else {
+            return Ok(());
+        };
+        let release = response.headers().get(RELEASE_HEADER).and_then(|it| it.to_str().ok());
+        if is_at_least(release, OLDEST_NODE) {
+            return Ok(());
+        }
+        let is_node = read(response).await.is_ok_and(|body| query::result(&body).is_some());
+        let what = format!("the node at {} runs a release before {OLDEST_NODE}", self.endpoint);
+        anyhow::ensure!(!is_node, too_old(&what));
+        Ok(())
     }
 
     /// The credentials that sign the calls.
@@ -299,10 +335,11 @@ impl Remote {
         }
         let url = response.url();
         let url = format!("{}{}", url.origin().ascii_serialization(), url.path());
-        let is_typed = response.headers().contains_key("x-amzn-errortype");
+        let error_type = response.headers().get("x-amzn-errortype").cloned();
+        let error_type = error_type.as_ref().and_then(|value| value.to_str().ok());
         let listener = if self.service == "execute-api" { "gateway" } else { "admin" };
         let body = response.text().await?;
-        bail!(Refused::new(&url, status, is_typed, &body, listener));
+        bail!(Refused::new(&url, status, error_type, &body, listener));
     }
 }
 
@@ -379,9 +416,10 @@ mod tests {
 
     #[test]
     fn an_error_shows_the_reason_or_what_to_check() {
-        let message = |status, is_typed, body: &str| {
+        let message = |status, is_typed: bool, body: &str| {
             let status = StatusCode::from_u16(status).expect("a status");
-            Refused::new("http://node/a", status, is_typed, body, "admin").to_string()
+            Refused::new("http://node/a", status, is_typed.then_some("Error"), body, "admin")
+                .to_string()
         };
         assert_eq!(message(400, true, r#"{"message":"no such node"}"#), "no such node");
         assert_eq!(message(404, false, r#"{"Error":{"Code":"A","Message":"no user"}}"#), "no user");
@@ -397,5 +435,15 @@ mod tests {
             let message = message(status, is_typed, body);
             assert!(message.starts_with(start), "{message}");
         }
+    }
+
+    #[test]
+    fn a_missing_admin_route_asks_for_an_upgrade() {
+        let message = |url| {
+            let (kind, body) = (Some("UnknownOperationException"), r#"{"message":"Disabled"}"#);
+            Refused::new(url, StatusCode::NOT_FOUND, kind, body, "admin").to_string()
+        };
+        assert!(message("http://node/_turnpike/problems").contains("upgrade the cluster"));
+        assert_eq!(message("http://node/2015-03-31/functions"), "Disabled");
     }
 }

@@ -13,7 +13,7 @@ use turnpike_import::fate::{Fate, reason_of, rollout_of};
 use turnpike_model::duration;
 use turnpike_model::json::{items, text};
 
-/// Pause between two polls of a node that offers no feed.
+/// Pause between two polls if the feed cannot be opened.
 pub(super) const POLL: Duration = Duration::from_secs(2);
 
 /// The options of a command that can wait for a rollout.

@@ -140,12 +140,6 @@ impl Secrets {
     pub(super) fn place(&self, setting: &Unflagged) -> anyhow::Result<Place> {
         let file = self.files.of(setting);
         let place = match (setting.read_variable(), file) {
-            // The first release took the variable, and nodes were set up with both.
-            (Some(text), Some(file)) if *setting == CLUSTER_SECRET => {
-                let (variable, file) = (setting.variable(), file.display());
-                tracing::warn!("{variable} is set, so the secret in {file} is ignored");
-                Place::Variable(text)
-            }
             (Some(_), Some(file)) => bail!(
                 "both {} and the file {} provide the same secret; set only one of them",
                 setting.variable(),
@@ -168,8 +162,8 @@ impl Secrets {
                 let reading = || format!("can't use the {} in {}", setting.name, file.display());
                 let is_verbatim = [CLUSTER_SECRET, NEXT_CLUSTER_SECRET].contains(setting);
                 let text = match is_verbatim {
-                    // To the first release a byte-order mark was a part of the cluster secret. The
-                    // next secret's file becomes that secret's file.
+                    // A byte-order mark stays a part of the cluster secret, because stored data is
+                    // encrypted with it. The next secret's file becomes that secret's file.
                     true => contents(&file).and_then(|it| secret_of(std::str::from_utf8(&it)?)),
                     false => in_file(&file),
                 };

@@ -50,8 +50,6 @@ pub(super) struct Entry {
 enum Kind {
     Boolean,
     Number,
-    /// A number that release 0.2.0 accepted only in quotes.
-    NumberOrText,
     /// A number in the flag's unit, or a string with a unit.
     Duration,
     Text,
@@ -179,8 +177,6 @@ impl Kind {
             Self::Duration
         } else if numbers.iter().any(|number| value == *number) {
             Self::Number
-        } else if value == TypeId::of::<u16>() {
-            Self::NumberOrText
         } else if matches!(flag.get_action(), ArgAction::Append) {
             Self::List
         } else {
@@ -191,7 +187,7 @@ impl Kind {
     fn words(self) -> &'static str {
         match self {
             Self::Boolean => "true or false",
-            Self::Number | Self::NumberOrText => "an unquoted integer",
+            Self::Number => "an unquoted integer",
             Self::Duration => "an unquoted integer, or a quoted duration such as \"30s\"",
             Self::Text => "a quoted string",
             Self::List => "a list of quoted strings",
@@ -201,20 +197,23 @@ impl Kind {
     /// The values as a flag would have them; `None` if they are of another type.
     fn read(self, value: &DeValue<'_>) -> Option<Vec<String>> {
         let text = |value: &DeValue<'_>| value.as_str().map(str::to_owned);
-        match (self, value) {
-            (Self::Boolean, DeValue::Boolean(value)) => Some(vec![value.to_string()]),
-            (Self::Number | Self::NumberOrText | Self::Duration, DeValue::Integer(number)) => {
-                let number = i128::from_str_radix(number.as_str(), number.radix()).ok()?;
-                Some(vec![number.to_string()])
-            }
+        let number = |value: &DeValue<'_>| {
+            let number = value.as_integer()?;
+            Some(i128::from_str_radix(number.as_str(), number.radix()).ok()?.to_string())
+        };
+        // A list can have port numbers. The flag's own parser checks each value.
+        let text_or_number = |value: &DeValue<'_>| text(value).or_else(|| number(value));
+        let one = match (self, value) {
             (Self::List, DeValue::Array(values)) => {
-                values.iter().map(|value| text(value.get_ref())).collect()
+                return values.iter().map(|value| text_or_number(value.get_ref())).collect();
             }
-            (Self::Text | Self::List | Self::NumberOrText | Self::Duration, value) => {
-                text(value).map(|text| vec![text])
-            }
-            _ => None,
-        }
+            (Self::Boolean, DeValue::Boolean(value)) => Some(value.to_string()),
+            (Self::Number, _) => number(value),
+            (Self::Text, _) => text(value),
+            (Self::List | Self::Duration, _) => text_or_number(value),
+            (Self::Boolean, _) => None,
+        };
+        Some(vec![one?])
     }
 }
 
@@ -232,14 +231,11 @@ pub(super) fn typed(flag: &Arg, values: Vec<String>) -> Value {
     let (kind, unit) = (Kind::of(flag), durations::unit_of(flag));
     let in_unit =
         |value: String| unit.and_then(|it| duration::in_unit(&value, it).ok()).unwrap_or(value);
-    // Scripts have always read `logs-days` as a string.
-    let is_text = flag.get_value_parser().type_id() == TypeId::of::<u16>();
     let mut values = values.into_iter().map(in_unit).map(|value| match kind {
-        Kind::Duration if is_text => Value::from(value),
         Kind::Boolean | Kind::Number | Kind::Duration => {
             serde_json::from_str(&value).unwrap_or(value.into())
         }
-        Kind::Text | Kind::List | Kind::NumberOrText => Value::from(value),
+        Kind::Text | Kind::List => Value::from(value),
     });
     if kind == Kind::List { values.collect() } else { values.next().unwrap_or_default() }
 }
@@ -313,6 +309,8 @@ mod tests {
             ("gateway = '127.0.0.1:80'", "gateway", &["127.0.0.1:80"]),
             ("join = ['a:1', 'b:1']", "join", &["a:1", "b:1"]),
             ("join = 'a:1'", "join", &["a:1"]),
+            ("functions-blocked-ports = 80", "functions-blocked-ports", &["80"]),
+            ("functions-blocked-ports = [80, 81]", "functions-blocked-ports", &["80", "81"]),
             ("join = []", "join", &[]),
             // Whether functions are on is not known yet.
             ("functions-user = 'root'", "functions-user", &["root"]),

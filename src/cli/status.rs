@@ -8,7 +8,6 @@ use serde_json::Value;
 use super::endpoint::Admin;
 use super::output::{self, Output};
 use super::remote::Remote;
-use turnpike_import::Client;
 use turnpike_model::duration::approximate;
 use turnpike_model::json::{items, text, written};
 use turnpike_observe::clock::rfc3339;
@@ -34,14 +33,7 @@ pub(super) struct Arguments {
 impl Arguments {
     pub(super) async fn run(&self) -> anyhow::Result<ExitCode> {
         let remote = self.admin.remote()?;
-        let list = match get(&remote, "/_turnpike/problems").await {
-            Err(error) if remote.status_of(&error) == Some(404) => {
-                return Err(
-                    error.context("this node's release lists no problems; ask an upgraded node")
-                );
-            }
-            list => list?,
-        };
+        let list = get(&remote, "/_turnpike/problems").await?;
         self.output.print(&list, output::lines(problems(&list)))?;
         Ok(match items(&list["problems"]).first() {
             None => ExitCode::SUCCESS,

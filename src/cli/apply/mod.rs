@@ -115,6 +115,7 @@ impl Apply {
             return Ok(output::json(&template)?);
         }
         let (input, remote) = (self.file.read(Secrecy::Required)?, self.admin.remote()?);
+        remote.require_supported_release().await?;
         let session = Session::new(&remote, &input);
         let review = session.review(Patience::Repair).await?;
         match self.output {
@@ -153,6 +154,7 @@ impl Apply {
 impl Diff {
     pub(super) async fn run(&self) -> anyhow::Result<ExitCode> {
         let (input, remote) = (self.file.read(Secrecy::Optional)?, self.admin.remote()?);
+        remote.require_supported_release().await?;
         let review = Session::new(&remote, &input).review(Patience::Wait).await?;
         let is_same = review.differences.is_empty();
         let result = json!({

@@ -33,7 +33,7 @@ pub(super) async fn read_api(remote: &Remote, observed: &mut Observed) -> anyhow
         let mut found =
             remote.get(&format!("/_turnpike/deployments/{api}?parts=true{query}")).await?;
         let parts = serde_json::from_value(found["parts"].take());
-        parts.context("the node runs a release before 0.5.0; upgrade it first")
+        parts.context("can't read the parts of the API from the node's response")
     };
     let serving = observed.base.iter().chain(&observed.canary).map(String::as_str);
     let ids: BTreeSet<_> = observed.deployments().chain(serving).map(str::to_owned).collect();

@@ -239,12 +239,11 @@ fn has_failed(resource: &Value) -> bool {
 
 /// Adds the remedy in a file's terms to the rejections that name a part of its template.
 fn advise(rejection: &str) -> String {
-    let advice = if rejection.contains("AWS::CertificateManager::Certificate") {
-        " on the nodes, or give the domain a certificate and a key, or `tls: false` behind a proxy"
-    } else if rejection.contains("'ExactProperties'") {
-        "; the node runs a release before 0.5.0, so upgrade it first"
-    } else {
+    if !rejection.contains("AWS::CertificateManager::Certificate") {
         return rejection.to_owned();
-    };
-    format!("{}{advice}", rejection.trim_end_matches('.'))
+    }
+    format!(
+        "{} on the nodes, or give the domain a certificate and a key, or `tls: false` behind a proxy",
+        rejection.trim_end_matches('.')
+    )
 }

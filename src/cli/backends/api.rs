@@ -100,7 +100,7 @@ impl Api {
     pub(super) async fn stages_of(&self, name: &str) -> anyhow::Result<Vec<String>> {
         let target = format!("/_turnpike/backends?group={name}&stages=true");
         let found = self.node.get(&target).await?;
-        let stages = found["stages"].as_array().context("the node runs an earlier release")?;
+        let stages = found["stages"].as_array().context("the node's response lists no stages")?;
         Ok(stages.iter().map(|stage| text(stage).to_owned()).collect())
     }
 }

@@ -199,8 +199,8 @@ pub(crate) fn restored(answer: &Value) -> String {
     }
     if backup["absent_packages"].as_u64().is_some_and(|absent| absent > 0) {
         told.push_str(
-            "\nthe backup has no function packages, because release 0.1.0 created it: upload the \
-             code of each function again",
+            "\nthe backup has no function packages, because its format cannot hold them: upload \
+             the code of each function again",
         );
     }
     let missing = items(&answer["missing_encryption_keys"]).iter();

@@ -73,7 +73,7 @@ pub(crate) fn table(answer: &Value) -> String {
     )
 }
 
-/// Whether a member has stopped cleanly. Nodes before 0.5.0 do not report that.
+/// Whether a member has stopped cleanly.
 pub(crate) fn is_stopped(member: &Value) -> bool {
     member["state"] == "stopped"
 }
@@ -96,12 +96,7 @@ const MAX_BEHIND: u64 = 1000;
 
 /// The reasons why the node cannot commit changes.
 pub(crate) fn problems(status: &Value) -> Vec<String> {
-    match status["health"]["problems"].as_array() {
-        Some(problems) => problems.iter().filter_map(Value::as_str).map(str::to_owned).collect(),
-        // A node before 0.3.0 reports only this.
-        None if status["node"]["has_leader"] == false => vec!["this node has no majority".into()],
-        None => Vec::new(),
-    }
+    items(&status["health"]["problems"]).iter().map(|it| text(it).to_owned()).collect()
 }
 
 /// Fails if the cluster is unhealthy.
@@ -210,8 +205,7 @@ mod tests {
             with(member(1, "leader"), json!({"live": true, "applied": 9, "level": 2, "roundTripMilliseconds": 80.0,
                 "release": "0.4.0", "uptimeSeconds": 3700, "memoryBytes": 3 << 20, "diskFreeBytes": 2048})),
             with(member(2, "follower"), json!({"live": false, "applied": null, "level": null})),
-            // As a node of release e5a54ed answers, which has no levels.
-            with(member(3, "follower"), json!({"live": true, "applied": 7})),
+            with(member(3, "follower"), json!({"live": true, "applied": 7, "level": 2})),
         ]});
         let table = table(&answer);
         let words: Vec<Vec<&str>> =
@@ -220,7 +214,7 @@ mod tests {
             (0, "NODE ROLE LIVE APPLIED BEHIND LEVEL ADDRESS RTT RELEASE UPTIME MEMORY DISK FREE"),
             (1, "1 leader yes 9 0 2 here:1 80.0 ms 0.4.0 1h1m 3.0 MiB 2.0 KiB"),
             (2, "2 follower NO - - - here:1 - - - - -"),
-            (3, "3 follower yes 7 2 - here:1 - - - - -"),
+            (3, "3 follower yes 7 2 2 here:1 - - - - -"),
             (6, "WARNING: voter 2 at here:1 does not respond"),
         ] {
             assert_eq!(words[line].join(" "), expected);

@@ -126,9 +126,8 @@ enum Command {
     /// Show or change how throttles are counted, and the account's limit.
     ///
     /// The scope applies to the throttles of the account, stages, methods and routes, and to the
-    /// WebSocket rate limits. A new cluster has the scope "cluster". A cluster that was created by
-    /// 0.2.0 or earlier has the scope "node" until you change it. Usage plans always apply to all
-    /// nodes together.
+    /// WebSocket rate limits. A new cluster has the scope "cluster". Usage plans always apply to
+    /// all nodes together.
     Throttles(throttles::Arguments),
     /// Back up a running cluster's data and function packages to a file.
     ///

@@ -52,9 +52,8 @@ async fn ask(config: &Config) -> anyhow::Result<[Value; 5]> {
     let endpoint = format!("http://{}", from_here(config.admin));
     let remote = Remote::new(&endpoint, credentials, None, &config.region)?;
     let status = remote.get(STATUS).await?;
-    // A node of release e5a54ed does not compare clocks.
+    // If one of these calls fails, the status must still be checked, because it may show the cause.
     let clocks = remote.get("/_turnpike/cluster/clocks").await.unwrap_or_default();
-    // A node of 0.2.0 has neither throttle settings nor web ACLs.
     let throttling = remote.get(throttles::PATH).await.unwrap_or_default();
     let web_acls = remote.get(web_acls::PATH).await.unwrap_or_default();
     let warnings = remote.get("/_turnpike/warnings").await.unwrap_or_default();
@@ -103,15 +102,9 @@ fn secret(status: &Value) -> Option<Finding> {
     })
 }
 
-/// Warns until the operator of an upgraded cluster has chosen a scope for throttles.
+/// Shows how throttles are counted, if the node has reported it.
 fn throttle_scope(settings: &Value) -> Option<Finding> {
-    let (check, state) = ("throttles", throttles::describe(settings));
-    let advice = "after all nodes are upgraded, run `turnpike cluster throttles --scope cluster`, \
-                  or `--scope node` to keep counting per node";
-    Some(match settings["scopeChosen"].as_bool()? {
-        true => Finding::ok(check, state),
-        false => Finding::warning(check, state, advice),
-    })
+    (!settings.is_null()).then(|| Finding::ok("throttles", throttles::describe(settings)))
 }
 
 fn members(status: &Value) -> Vec<Finding> {
@@ -120,8 +113,7 @@ fn members(status: &Value) -> Vec<Finding> {
         .map(|member| {
             let (check, address) = (format!("node {}", member["id"]), &member["address"]);
             let address = address.as_str().unwrap_or_default();
-            // A node of release e5a54ed has no level to tell.
-            match member["level"].as_u64().unwrap_or(1) {
+            match member["level"].as_u64().unwrap_or_default() {
                 _ if cluster_status::is_stopped(member) && member["role"] == "learner" => {
                     Finding::ok(check, "the learner has stopped cleanly")
                 }
@@ -189,7 +181,7 @@ mod tests {
             {"id": 1, "address": "a:1", "live": true, "level": RELEASE_LEVEL},
             {"id": 2, "address": "b:1", "live": false, "level": null},
             {"id": 3, "address": "c:1", "live": true, "level": RELEASE_LEVEL + 1},
-            {"id": 4, "address": "d:1", "live": true},
+            {"id": 4, "address": "d:1", "live": true, "level": RELEASE_LEVEL - 1},
         ]});
         let states: Vec<State> =
             members(&status).into_iter().map(|finding| finding.state).collect();

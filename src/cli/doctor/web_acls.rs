@@ -1,4 +1,4 @@
-//! Web ACLs: the rules and the nodes that do not enforce them.
+//! Web ACLs: the rules that are not enforced, and the nodes' geo databases.
 
 use std::path::Path;
 
@@ -16,31 +16,6 @@ const MAX_GEO_DAYS: i64 = 45;
 pub(super) fn check(status: &Value) -> Vec<Finding> {
     let web_acls = items(&status["webAcls"]);
     let mut findings: Vec<_> = web_acls.iter().flat_map(of_web_acl).collect();
-    if web_acls.iter().any(|web_acl| web_acl["stages"] != 0) {
-        findings.extend(items(&status["outdatedNodes"]).iter().map(|node| {
-            Finding::warning(
-                "web ACLs",
-                format!("node {node} runs a release without web ACLs, and does not enforce them"),
-                "upgrade the node, or send no requests to it",
-            )
-        }));
-    }
-    findings.extend(items(&status["outdatedPatterns"]).iter().map(|it| {
-        Finding::warning(
-            format!("{} {}", text(&it["type"]), text(&it["name"])),
-            format!("{} of its patterns keep a meaning that PCRE may not share", it["patterns"]),
-            "review the patterns, and update the resource (docs/web-acls.md#patterns)",
-        )
-    }));
-    if web_acls.iter().any(|web_acl| web_acl["stages"] != 0 && !web_acl["edition"].is_null()) {
-        findings.extend(items(&status["earlierNodes"]).iter().map(|node| {
-            Finding::warning(
-                "web ACLs",
-                format!("node {node} runs a release before 0.4.0, which cannot evaluate all rules"),
-                "upgrade the node, or send no requests to it",
-            )
-        }));
-    }
     let is_needed = web_acls.iter().any(|web_acl| web_acl["hasGeoMatch"] == true);
     let databases = items(&status["geoDatabases"]).iter();
     findings.extend(

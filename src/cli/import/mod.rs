@@ -67,6 +67,7 @@ pub(super) async fn run(arguments: Arguments) -> anyhow::Result<()> {
         None => options.without_document()?,
     };
     let remote = admin.remote()?;
+    remote.require_supported_release().await?;
     let plan = Plan::new(&remote, &options, source).await?;
     plan.notes.iter().for_each(output::mention);
     if wait.wait && options.stage.is_none() {

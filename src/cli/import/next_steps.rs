@@ -7,7 +7,6 @@ use turnpike_import::Client;
 use turnpike_import::apis::ApiType;
 use turnpike_model::json::{items, text};
 use turnpike_model::rest::ROLLOUT_TAG;
-use turnpike_model::tags::shown_value;
 
 /// Says how the changed API reaches its callers. `existed` is set if the import has updated it.
 pub(super) async fn of(remote: &Remote, kind: ApiType, id: &str, existed: bool) -> Vec<String> {
@@ -31,7 +30,7 @@ pub(super) async fn of(remote: &Remote, kind: ApiType, id: &str, existed: bool) 
             (false, ApiType::Http) => format!(
                 "deploy it:  aws apigatewayv2 create-deployment --api-id {id} --stage-name {name}"
             ),
-            (true, _) if shown_value(&stage["tags"], ROLLOUT_TAG).is_none() => {
+            (true, _) if stage["tags"][ROLLOUT_TAG].is_null() => {
                 format!(
                     "the auto-deploy stage {} now serves the updated API",
                     text(&stage["stageName"])

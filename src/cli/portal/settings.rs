@@ -88,7 +88,7 @@ impl Provider {
         if !self.remove && !self.force {
             let target = format!("{}/settings", self.portal.path(remote).await?);
             let trial = json!({"provider": provider, "dryRun": true});
-            // Nodes before 0.4.0 reject a dry run. The real call reports all other errors.
+            // If the dry run fails, the real call reports the same error.
             let found = remote.call("PUT", &target, Some(trial)).await.unwrap_or_default();
             if let Some(message) = found["warnings"][0]["message"].as_str() {
                 bail!("{message} Nothing was changed; to set the provider anyway, add --force.");

@@ -72,7 +72,7 @@ pub(super) struct ProxyIssuer {
 impl ProxyIssuer {
     /// Loads or creates the authority. `now` is in seconds since 1970.
     pub(super) fn open(data: &Path, now: i64) -> anyhow::Result<Self> {
-        // 0.4.0 stored one certificate for many names, which would expire.
+        // A stored certificate would be served instead of the issued ones, even after it expires.
         for extension in ["pem", "key"] {
             let _ = fs::remove_file(data.join("tls/proxy").with_extension(extension));
         }

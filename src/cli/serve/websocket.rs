@@ -53,7 +53,8 @@ pub(crate) struct WebSocket {
     websocket_queue_kib: u32,
     /// Time for which a resumable connection waits for its client.
     ///
-    /// After this time, $disconnect runs. It applies to stages with the tag websocket-resume=on.
+    /// After this time, $disconnect runs. It applies to stages with the tag
+    /// turnpike:websocket-resume=on.
     #[arg(long, help_heading = WEBSOCKET, env = "TURNPIKE_WEBSOCKET_RESUME_SECONDS",
         value_name = "SECONDS", default_value_t = ResumeSettings::WINDOW_SECONDS,
         value_parser = durations::seconds(clap::value_parser!(u32).range(1..=3600)))]

@@ -47,15 +47,12 @@ impl Fate {
         };
         match text(&rollout["state"]) {
             _ if stage["deploymentId"] == deployment => Self::Live,
-            "promoted" if stage.is_null() => Self::Live,
             "paused" if last["comparison"]["result"] == "worse" => {
                 failed("is worse, and its rollout is paused")
             }
             "running" | "paused" => Self::Pending,
             "rolled-back" => failed("was rolled back"),
             "ended" => failed("is no longer being rolled out"),
-            // Before 0.4.0, nodes do not report what the stage serves.
-            _ if stage.is_null() => Self::Pending,
             _ => Self::Failed(format!("deployment {deployment} was replaced by another one")),
         }
     }

@@ -16,7 +16,6 @@ use turnpike_apigateway::openapi;
 use turnpike_control::text_file;
 use turnpike_model::http::{DEFAULT, FEATURES_TAG};
 use turnpike_model::json::{items, text};
-use turnpike_model::tags::{Tag, shown_value};
 
 /// The call that imports a document.
 struct Import {
@@ -115,7 +114,7 @@ impl Plan {
             serious.extend(stages.misspelling.iter().chain(&stages.losses).cloned());
             warnings.extend(advice::kept_protection(options, &planned));
             add_warnings(&mut planned, options, serious, warnings)?;
-            let mut notes = notes(client, options, kind, &planned, &import).await?;
+            let mut notes = notes(client, options, kind, &planned, &import.body).await?;
             notes.extend(advice::missing_root(options, &operations).into_iter().chain(note));
             notes.append(&mut stages.notes);
             Ok(Self {
@@ -211,12 +210,6 @@ impl Import {
             client.send_document(self.verb, &dry(&target), self.body.clone())
         };
         let error = match send(options.mode).await {
-            Ok(planned) if planned["kept"].is_null() && !options.cors.is_empty() => {
-                bail!("the node runs a release without --cors; upgrade it first")
-            }
-            Ok(planned) if planned["kept"].is_null() && !options.service.tags().is_empty() => {
-                bail!("the node runs a release without transparent APIs; upgrade it first")
-            }
             Ok(planned) => return Ok(planned),
             Err(error) => error,
         };
@@ -255,16 +248,9 @@ async fn notes(
     options: &Options,
     kind: ApiType,
     planned: &Value,
-    Import { known, body, .. }: &Import,
+    body: &[u8],
 ) -> anyhow::Result<Vec<String>> {
     let (mut notes, name) = (Vec::new(), text(&planned["name"]));
-    if known.is_some() && planned["kept"].is_null() && options.mode != Mode::Overwrite {
-        notes.push(
-            "warning: the node runs a release before 0.5.0, so the import resets the settings that \
-             the document does not have"
-                .to_owned(),
-        );
-    }
     let has_payloads =
         || text_file::decode(body).is_ok_and(|text| text.contains("payloadFormatVersion"));
     if kind == ApiType::Rest && options.kind.is_none() && has_payloads() {
@@ -304,7 +290,6 @@ async fn prepare(
     let (mut warnings, mut note) = (Vec::new(), None);
     if let Some(document) = &mut document {
         warnings = add_routes(options, document);
-        let mut features_tag = None;
         let mut http_features = (kind == ApiType::Http).then(String::new);
         let mut known = None;
         if kind == ApiType::Http && options.adapts() {
@@ -313,18 +298,14 @@ async fn prepare(
         }
         if let Some(id) = known {
             let api = client.call("GET", &kind.path(&id), None).await?;
-            http_features =
-                Some(shown_value(&api["tags"], FEATURES_TAG).unwrap_or_default().to_owned());
-            features_tag = Tag::named(FEATURES_TAG)
-                .map(|tag| tag.name)
-                .filter(|name| api["tags"][name].is_string());
+            http_features = Some(text(&api["tags"][FEATURES_TAG]).to_owned());
         }
         let additions = adapter::Options {
             backend: options.backend.clone(),
             validate: options.validate,
             require_api_key: options.requires_key(),
             http_features,
-            features_tag,
+            features_tag: None,
             max_copied: source.max_expansion,
         };
         document.adapt(&additions).map_err(invalid)?;
@@ -400,7 +381,7 @@ async fn check_access(
     operations: &[Operation],
     planned: &Value,
 ) -> anyhow::Result<()> {
-    // Scripts that use none of the newer options keep working as before.
+    // A document that is imported unchanged declares its own protection, as it does at AWS.
     if !options.adapts() || options.allow_unprotected {
         return Ok(());
     }

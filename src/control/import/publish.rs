@@ -17,7 +17,6 @@ use turnpike_model::connection::PASSTHROUGH_TAG;
 use turnpike_model::json::text;
 use turnpike_model::key_sources::{KEY_SOURCES_TAG, KeySource};
 use turnpike_model::rest::ROLLOUT_TAG;
-use turnpike_model::tags::{Tag, shown_value};
 use turnpike_model::transparent::TRANSPARENT_TAG;
 
 /// A deployed stage.
@@ -29,7 +28,7 @@ pub struct Published {
     access: Option<Access>,
     /// The stage's rollouts, or why they are unknown.
     standing: anyhow::Result<Value>,
-    /// Whether the stage is known to have no tag that starts rollouts.
+    /// Whether the stage is known to deploy without a rollout.
     is_direct: bool,
     /// The path of an operation that is easy to call.
     example: String,
@@ -69,7 +68,9 @@ pub(crate) async fn publish(
     let standing = client.call("GET", &fate::path(id, stage), None).await;
     let found =
         client.call("GET", &format!("{}/stages/{}", kind.path(id), encoded(stage)), None).await;
-    let is_direct = found.as_ref().is_ok_and(|it| shown_value(&it["tags"], ROLLOUT_TAG).is_none());
+    let is_pending =
+        standing.as_ref().is_ok_and(|it| Fate::of(it, text(&deployment)) == Fate::Pending);
+    let is_direct = !is_pending && found.as_ref().is_ok_and(|it| it["tags"][ROLLOUT_TAG].is_null());
     if let (Ok(standing), Ok(found)) = (&standing, &found)
         && found["autoDeploy"] == true
         && !is_direct
@@ -129,13 +130,7 @@ async fn enable_tunnels(
     let region = client.region();
     let partition = arn::partition(region);
     let arn = format!("arn:{partition}:apigateway:{region}::/{apis}/{id}/stages/{stage}");
-    let found =
-        client.call("GET", &format!("{}/stages/{}", kind.path(id), encoded(stage)), None).await;
-    let present = found.unwrap_or_default()["tags"].take();
-    // Nodes of earlier releases know only the former name.
-    let name = Tag::named(PASSTHROUGH_TAG)
-        .map_or(PASSTHROUGH_TAG, |tag| tag.name_among(&present, PASSTHROUGH_TAG));
-    let body = json!({"tags": {name: "on"}});
+    let body = json!({"tags": {PASSTHROUGH_TAG: "on"}});
     client.call(verb, &format!("{tags}/{}", encoded(&arn)), Some(body)).await.map(drop)
 }
 

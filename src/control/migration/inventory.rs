@@ -106,25 +106,20 @@ pub(crate) async fn check_access(run: &Run<'_>) -> Result<bool> {
     if !run.source.is_cluster() {
         return Ok(false);
     }
-    let mut reason = "a cluster runs a release before 0.4.0".to_owned();
-    if run.source.has_documents() && run.target.has_documents() {
-        let probes = async {
-            for side in [run.source, run.target] {
-                side.get(GATEWAY, &format!("{ROUTE}/kinds")).await?;
-            }
-            run.target.call(GATEWAY, "PUT", ROUTE, &json!({})).await
-        };
-        let Err(error) = probes.await else { return Ok(true) };
-        reason = error.downcast::<Rejected>()?.message;
-    }
+    let probes = async {
+        for side in [run.source, run.target] {
+            side.get(GATEWAY, &format!("{ROUTE}/kinds")).await?;
+        }
+        run.target.call(GATEWAY, "PUT", ROUTE, &json!({})).await
+    };
+    let Err(error) = probes.await else { return Ok(true) };
+    let reason = error.downcast::<Rejected>()?.message;
     let item = Item::about("account", &run.from.id, &run.from.region);
-    let versions = if run.upgrades_from_0_3() { "" } else { ", behavior versions" };
     let message = format!(
-        "Pools, portals{versions} and reference details cannot move, and the source's other \
-         resources cannot be listed: {reason}"
+        "Pools, portals and reference details cannot move, and the source's other resources cannot \
+         be listed: {reason}"
     );
-    let advice = "Upgrade both clusters. Allow turnpike:ExportDocuments in both, and \
-                  turnpike:ImportDocuments in the target.";
+    let advice = "Allow turnpike:ExportDocuments in both clusters, and turnpike:ImportDocuments in the target.";
     item.report(Level::Warning, message, advice);
     run.add_findings(&item);
     Ok(false)

@@ -11,7 +11,7 @@ use crate::portals::Portals;
 use crate::records::Records;
 use crate::report::{Level, Report};
 use crate::run::{Account, Options, Run};
-use crate::side::{GATEWAY, Rejected, Side};
+use crate::side::{GATEWAY, RELEASE, Rejected, Side};
 use crate::{
     apis, causes, domains, functions, inventory, keys, plans, pools, supporting, usage, web_acls,
 };
@@ -36,9 +36,8 @@ impl Migration {
     /// Asks both sides for their accounts.
     pub async fn connect(source: Side, target: Side) -> Result<Self> {
         let (mut to, cluster) = account(&target).await.context("can't identify the cluster")?;
-        let status = target.get(GATEWAY, ROUTE).await;
-        let status = status
-            .context("can't use the cluster as a target; it must run release 0.3.0 or later")?;
+        let status =
+            target.get(GATEWAY, ROUTE).await.context("can't use the cluster as a target")?;
         text(&status["region"]).clone_into(&mut to.region);
         to.partition = turnpike_model::arn::partition(&to.region).to_owned();
         let (from, source_cluster) =
@@ -47,6 +46,16 @@ impl Migration {
             source_cluster != cluster,
             "the source and the target are the same cluster; check --admin-url and the profile's endpoint_url"
         );
+        if source.is_cluster() {
+            // A copy of an older cluster's API could behave differently, and show a hidden body.
+            for (name, side) in [("source", &source), ("target", &target)] {
+                ensure!(
+                    side.is_current(),
+                    "the {name} cluster runs a release before {RELEASE}; upgrade both clusters \
+                     before you migrate between them"
+                );
+            }
+        }
         // Clusters often have the same account and region.
         let name =
             [&*from.id, &*from.region, &*source_cluster].join("-").trim_end_matches('-').to_owned();
@@ -94,8 +103,7 @@ impl Migration {
         let message = format!(
             "The dry run only compared both sides, so the real run may have more errors: {why}"
         );
-        let advice = "To have the cluster validate the changes, upgrade all nodes to 0.4.0, and allow \
-                      turnpike:ImportResources.";
+        let advice = "To have the cluster validate the changes, allow turnpike:ImportResources.";
         item.report(Level::Warning, message, advice);
         report.findings.extend(item.findings.take());
         Ok(report)

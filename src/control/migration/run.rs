@@ -92,11 +92,6 @@ impl Run<'_> {
         self.has_documents && self.options.apis.is_empty() && !self.options.leave_portals
     }
 
-    /// Whether the source runs release 0.3.0, and the target a later one.
-    pub(crate) fn upgrades_from_0_3(&self) -> bool {
-        self.source.is_cluster() && !self.source.has_documents() && self.target.has_documents()
-    }
-
     /// Copies an item if necessary, and reports it. `copy` makes the cluster's resource equal to
     /// `item.source`, and returns it as it then is. The result is `true` if the cluster has the
     /// source's resource, or would have it after a dry run.

@@ -15,13 +15,15 @@ use turnpike_http::client::{Proxy, Upstream, builder};
 use turnpike_identity::sigv4;
 use turnpike_model::json::text;
 use turnpike_model::migration::{
-    REHEARSAL_ELSEWHERE, REHEARSAL_ENDED, RELEASE_HEADER, REPORTED_HEADER,
+    REHEARSAL_ELSEWHERE, REHEARSAL_ENDED, RELEASE_HEADER, REPORTED_HEADER, is_at_least,
 };
 use turnpike_observe::backoff::Backoff;
 use turnpike_observe::clock::Clock;
 
 /// The name of both versions of API Gateway in endpoints and signatures.
 pub(crate) const GATEWAY: &str = "apigateway";
+/// The release of this command.
+pub(crate) const RELEASE: &str = env!("CARGO_PKG_VERSION");
 /// Timeout for one attempt. A deployment waits for all nodes.
 const TIMEOUT: Duration = Duration::from_secs(90);
 /// Maximum size of a response, in bytes.
@@ -56,7 +58,7 @@ pub struct Side {
     next: [Cell<Instant>; 2],
     calls: Cell<u64>,
     is_cluster: Cell<bool>,
-    has_documents: Cell<bool>,
+    is_current: Cell<bool>,
     /// Whether changes to keys cause no events, because their customers move too.
     pub(crate) moves_customers: Cell<bool>,
     /// The ID of the rehearsal to which all calls go.
@@ -114,7 +116,7 @@ impl Side {
             next: [now, now].map(Cell::new),
             calls: Cell::new(0),
             is_cluster: Cell::new(false),
-            has_documents: Cell::new(false),
+            is_current: Cell::new(false),
             moves_customers: Cell::new(false),
             rehearsal: RefCell::default(),
             warning: Cell::default(),
@@ -138,9 +140,9 @@ impl Side {
         self.is_cluster.get()
     }
 
-    /// Whether the side is a cluster with the routes for documents, which came with release 0.4.0.
-    pub(crate) fn has_documents(&self) -> bool {
-        self.has_documents.get()
+    /// Whether the side is a cluster of this release or a later one.
+    pub(crate) fn is_current(&self) -> bool {
+        self.is_current.get()
     }
 
     /// The number of requests so far, including repeated ones.
@@ -305,7 +307,9 @@ impl Side {
         if (200..300).contains(&status) {
             self.warning
                 .set(header("x-turnpike-warning").map(str::to_owned).or(self.warning.take()));
-            self.has_documents.set(self.has_documents() || headers.contains_key(RELEASE_HEADER));
+            if is_at_least(header(RELEASE_HEADER), RELEASE) {
+                self.is_current.set(true);
+            }
             return Ok(body);
         }
         let ServiceError { code, message, .. } =

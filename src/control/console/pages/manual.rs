@@ -9,29 +9,10 @@ use super::prelude::*;
 /// The name and the Markdown of each page in `docs/`. A dot in a name stands for a slash.
 const PAGES: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/manual.rs"));
 const INDEX: &str = "README";
-/// Pages, with the names that their contents had in earlier releases. People have links to those.
-const FORMER_NAMES: &[(&str, &[&str])] = &[
-    ("backends", &["load-balancers"]),
-    ("events", &["async-invocations", "event-sources"]),
-    ("fault-tolerance", &["faults", "network"]),
-    ("functions", &["layers"]),
-    ("http-apis", &["moving-apis"]),
-    ("internals.architecture", &["architecture"]),
-    ("internals.contributing", &["contributing"]),
-    ("limits", &["overload", "throttling"]),
-    ("portals", &["api-reference", "sdks"]),
-    ("security", &["function-isolation"]),
-    ("stack-resources", &["assets", "sam", "stack-apis"]),
-    ("stacks", &["change-sets", "deploy-tools"]),
-    ("troubleshooting", &["failures"]),
-    ("trusted-proxies", &["behind-a-load-balancer"]),
-];
 
 /// The page that the path names, or the index.
 pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
     let name = Some(visit.name("page")).filter(|name| !name.is_empty()).unwrap_or(INDEX);
-    let renamed = FORMER_NAMES.iter().find(|(_, former)| former.contains(&name));
-    let name = renamed.map_or(name, |(current, _)| current);
     let (_, markdown) = PAGES.iter().find(|(known, _)| *known == name).ok_or_else(no_page)?;
     let (title, rest) = markdown.split_once('\n').unwrap_or_default();
     let mut page = Page::new(visit, &title.trim_start_matches("# ").replace('`', ""));

@@ -86,9 +86,6 @@ async fn failures(visit: &Visit, api: &str, stage: &str) -> Markup {
         @for node in found.list("unreachableNodes") {
             p.note.warn { "Node " (node.text("")) " did not respond, so its failures are missing." }
         }
-        @for node in found.list("unsupportedNodes") {
-            p.note.warn { "Node " (node.text("")) " runs a release that does not record failures." }
-        }
         (view::table(visit, &columns, &rows, "No recent failures."))
     }
 }

@@ -1,7 +1,7 @@
 //! The tags of API Gateway's resources.
 
 use turnpike_model::cost::COST_TAG;
-use turnpike_model::tags::{TAGS, Tag, TagHolder, TagValues, shown_value};
+use turnpike_model::tags::{TAGS, Tag, TagHolder, TagValues};
 
 use super::prelude::*;
 
@@ -43,14 +43,10 @@ pub(super) fn add(page: &mut Page<'_>, path: &str, holder: TagHolder, shown: &Va
     }
     let before = shown["tags"].clone();
     let form = tagging.form("tags", "Edit tags").fields(vec![Pairs.of("tags", "Tags")]);
-    let form = form.editing(shown).plan(move |mut call| {
+    let form = form.editing(shown).plan(move |call| {
         let gone =
             before.entries("").into_iter().filter(|(key, _)| call.input["tags"][key].is_null());
         let gone: Vec<_> = gone.map(|(key, _)| tagging.removal(key)).collect();
-        // Sending an unchanged tag of Turnpike would activate it, if an earlier release has stored it.
-        if let Value::Object(tags) = &mut call.input["tags"] {
-            tags.retain(|key, value| Tag::named(key).is_none() || before[key] != *value);
-        }
         Ok([call].into_iter().chain(gone).collect())
     });
     page.card("Tags", vec![form], view::pairs_or(&shown["tags"], "No tags."));
@@ -87,12 +83,12 @@ fn costs(page: &mut Page<'_>, tagging: Tagging, tags: &Value) {
     page.card("Costs", vec![form], content);
 }
 
-/// The form for Turnpike's own tags. A tag keeps the name that the resource has for it.
+/// The form for Turnpike's own tags.
 fn settings(tagging: Tagging, holder: TagHolder, tags: &Value) -> Form {
-    let value = |tag: &Tag| shown_value(tags, tag.key());
+    let value = |tag: &Tag| tags[tag.name].as_str();
     let current: Value = settings_of(holder).map(|tag| (tag.name, value(tag))).collect();
     let fields = settings_of(holder).map(|tag| field(tag, value(tag))).collect();
-    let (tags, before) = (tags.clone(), current.clone());
+    let before = current.clone();
     let form = tagging.form("turnpike", "Edit Turnpike settings").fields(fields).editing(&current);
     form.plan(move |mut call| {
         let mut removals = Vec::new();
@@ -102,11 +98,9 @@ fn settings(tagging: Tagging, holder: TagHolder, tags: &Value) -> Form {
                 continue;
             }
             if wanted.is_null() {
-                let names = tags.entries("").into_iter().map(|(key, _)| key);
-                let names = names.filter(|key| [tag.name, tag.key()].contains(&key.as_str()));
-                removals.extend(names.map(|key| tagging.removal(key)));
+                removals.push(tagging.removal(tag.name));
             } else {
-                call.input["tags"][tag.name_among(&tags, tag.name)] = wanted;
+                call.input["tags"][tag.name] = wanted;
             }
         }
         Ok([call].into_iter().chain(removals).collect())

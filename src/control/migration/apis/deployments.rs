@@ -231,7 +231,7 @@ async fn export(side: &Side, place: &Place, draft: &Value, stage: &str) -> Resul
     let model = parts::models(draft).find(|(_, schema)| has_type_list(schema));
     Ok(match (error.status, model) {
         (400, _) => Export::Impossible(error.message),
-        (500, Some((name, _))) if !side.has_documents() => Export::Impossible(format!(
+        (500, Some((name, _))) if !side.is_cluster() => Export::Impossible(format!(
             "its export fails, probably for the list of types in the model {name}"
         )),
         _ => Export::Failed(error),

@@ -167,10 +167,6 @@ pub(crate) async fn copy(run: &Run<'_>, api: Api) -> Result<bool> {
     } else {
         run.count(about.kind, |counts| &mut counts.unchanged);
     }
-    if !run.options.dry_run {
-        about
-            .check("The behavior version", extensions::copy_behavior(run, &about, &place).await)?;
-    }
     run.read(&about, stages::copy(run, &place, &name, stages, &deployments).await)?;
     if has_same_draft && run.has_documents && !run.options.dry_run {
         about.check(

@@ -15,7 +15,6 @@ use crate::tags::remove_system_tags;
 use turnpike_mapping::query::encoded;
 use turnpike_model::http::FEATURES_TAG;
 use turnpike_model::json::{members, take, text};
-use turnpike_model::tags::shown_value;
 
 // botocore: apigateway RestApi
 const REST_API: Members = Members {
@@ -198,9 +197,7 @@ impl Reader<'_> {
     async fn v2(&mut self, api: &Value) -> Result<()> {
         let is_websocket = self.place.protocol == Protocol::WebSocket;
         // An HTTP API has models only in a cluster, and only with this tag.
-        if is_websocket
-            || (self.side.is_cluster() && shown_value(&api["tags"], FEATURES_TAG).is_some())
-        {
+        if is_websocket || (self.side.is_cluster() && api["tags"][FEATURES_TAG].is_string()) {
             self.add("models", "modelId", V2_MODEL).await?;
         }
         self.add("authorizers", "authorizerId", V2_AUTHORIZER).await?;

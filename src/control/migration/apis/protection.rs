@@ -3,7 +3,7 @@
 //! A REST API's stage has its web ACL as a member, which is compared and copied like any other. A
 //! stage of an HTTP or WebSocket API has a web ACL only in a cluster. That association has its own
 //! record: as a member, it would cause a conflict for every copy that an operator has protected by
-//! hand, as earlier releases advised.
+//! hand.
 
 use anyhow::Result;
 use serde_json::Value;

@@ -19,7 +19,6 @@ use crate::report::Level;
 use crate::run::Run;
 use crate::side::{GATEWAY, Rejected};
 use turnpike_model::json::{items, members, text};
-use turnpike_model::tags::Tag;
 
 /// Runs `change`, and then restores the cluster's draft. After an interruption, the API's record
 /// makes the next run restore it.
@@ -104,13 +103,9 @@ pub(super) async fn rebuild(
     Ok(())
 }
 
-/// Replaces some tags under all of their names. A null value removes a tag.
+/// Replaces some tags. A null value removes a tag.
 fn with_tags(present: &Value, changes: &Map<String, Value>) -> Value {
-    let is_replaced = |name: &String| {
-        changes.contains_key(name)
-            || Tag::named(name).is_some_and(|it| changes.contains_key(it.key()))
-    };
-    let kept = members(present).filter(|(name, _)| !is_replaced(name));
+    let kept = members(present).filter(|(name, _)| !changes.contains_key(*name));
     let all = kept.chain(changes.iter().filter(|(_, value)| !value.is_null()));
     all.map(|(name, value)| (name.clone(), value.clone())).collect()
 }

@@ -119,7 +119,9 @@ async fn fields(api: &Api<'_>) -> Vec<Field> {
             .when("authorizationType", "CUSTOM|JWT"),
         Lines.of("authorizationScopes", "Scopes").when("authorizationType", "JWT"),
         Flag.of("apiKeyRequired", "API key required").hint(match api.protocol {
-            Protocol::Http => "Also adds api-keys to the API's rest-features tag, if necessary.",
+            Protocol::Http => {
+                "Also adds api-keys to the API's turnpike:rest-features tag, if necessary."
+            }
             _ => "",
         }),
     ];
