@@ -35,8 +35,6 @@ struct Contents {
     /// Created for the first value.
     file: Option<File>,
     end: u64,
-    /// The size of all values, in bytes.
-    stored: u64,
     slots: HashMap<Digest, Weak<Slot>>,
     /// The offsets of free slots, by their size.
     free: HashMap<u64, Vec<u64>>,
@@ -76,13 +74,7 @@ impl Shelf {
         let (offset, len, checksum) = (written.ok()?, value.len(), crc32fast::hash(value));
         let slot = Arc::new(Slot { shelf: Arc::clone(self), digest, offset, len, checksum });
         contents.slots.insert(digest, Arc::downgrade(&slot));
-        contents.stored += slot.size();
         Some(slot)
-    }
-
-    /// The size of all values, in bytes.
-    pub(crate) fn stored(&self) -> u64 {
-        self.contents.lock().stored
     }
 
     /// Writes a value to a free slot or a new one, and returns the offset.
@@ -109,11 +101,6 @@ fn slot_size(len: usize) -> u64 {
 }
 
 impl Slot {
-    /// The size of the value, in bytes.
-    pub(crate) fn size(&self) -> u64 {
-        self.len as u64
-    }
-
     /// The position in the file, which identifies the slot.
     pub(crate) fn offset(&self) -> u64 {
         self.offset
@@ -144,7 +131,6 @@ impl Drop for Slot {
         if contents.slots.get(&self.digest).is_some_and(|slot| slot.strong_count() == 0) {
             contents.slots.remove(&self.digest);
         }
-        contents.stored -= self.size();
         let size = slot_size(self.len);
         if let Some(file) = &mut contents.file {
             file.discard(self.offset, size);

@@ -127,11 +127,6 @@ impl Documents {
         self.memory + self.shelved.memory()
     }
 
-    /// Approximate size of the shelved values that repeat another one, in bytes.
-    pub(crate) fn copied(&self) -> u64 {
-        self.shelved.copied()
-    }
-
     /// The number of documents.
     pub(crate) fn len(&self) -> usize {
         self.len

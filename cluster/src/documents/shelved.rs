@@ -29,8 +29,6 @@ type Entry = (Arc<Slot>, Index);
 pub(super) struct Shelved {
     shelf: Option<Arc<Shelf>>,
     slots: Arc<HashMap<Arc<str>, Entry>>,
-    /// The size of all documents' values, in bytes.
-    size: u64,
 }
 
 impl Shelved {
@@ -45,9 +43,7 @@ impl Shelved {
             document.value = Bytes::new();
             Some((slot, document.revision))
         });
-        self.size -= self.slots.get(key).map_or(0, |(replaced, _)| replaced.size());
         if let Some((slot, revision)) = slot {
-            self.size += slot.size();
             Arc::make_mut(&mut self.slots).insert(Arc::clone(key), (slot, revision));
         } else if self.slots.contains_key(key) {
             Arc::make_mut(&mut self.slots).remove(key);
@@ -75,11 +71,6 @@ impl Shelved {
             }
         }
         found
-    }
-
-    /// The bytes that sharing slots saves. The result is too low while a clone keeps removed values.
-    pub(super) fn copied(&self) -> u64 {
-        self.shelf.as_ref().map_or(0, |shelf| self.size.saturating_sub(shelf.stored()))
     }
 
     pub(super) fn memory(&self) -> usize {

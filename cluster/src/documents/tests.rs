@@ -134,22 +134,6 @@ proptest! {
 }
 
 #[test]
-fn copies_are_counted_through_writes_and_removals() {
-    let mut documents = with_equal_values();
-    assert_eq!(documents.copied(), 50_000);
-    for (key, value, expected) in [
-        ("key/1", None, 40_000),
-        ("key/3", None, 40_000),
-        ("key/6", Some(vec![b'a'; 10_000]), 50_000),
-        ("key/6", Some(vec![b'a'; 10_000]), 50_000),
-        ("key/2", Some(vec![b'b']), 40_000),
-    ] {
-        documents.set(&key.into(), value.map(|it| Document { revision: 10, value: it.into() }));
-        assert_eq!(documents.copied(), expected, "{key}");
-    }
-}
-
-#[test]
 fn groups_of_equal_documents_have_a_bounded_size() {
     let mut documents = shelving();
     for number in 0..=2 * MAX_EQUALS {

@@ -194,7 +194,7 @@ fn a_member_that_returns_too_old_gets_nothing_until_it_is_upgraded() {
         world.set_too_old(2, false);
         let upgraded = restart(&world, 2, LEVEL).await?;
         world.wait("it catches up", || has(&upgraded, "while it was away")).await?;
-        assert_eq!(node.health().too_old, []);
+        assert!(node.health().too_old.is_empty());
         Ok(())
     };
     in_counted_time(1, returned).expect("it goes well");

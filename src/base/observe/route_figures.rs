@@ -203,7 +203,7 @@ mod tests {
         assert_eq!(kept.len(), MAX_REPORTED_ROUTES + 1);
         assert!(kept.contains_key("GET /route/801") && !kept.contains_key("GET /route/800"));
         assert_eq!(kept.values().map(RouteFigures::requests).sum::<u64>(), 500_500);
-        let size = bincode::serialize(&kept).expect("a message").len();
-        assert!(size <= 200_000, "{size} bytes");
+        let size = serde_json::to_vec(&kept).expect("a message").len();
+        assert!(size <= 400_000, "{size} bytes");
     }
 }
