@@ -12,7 +12,7 @@ use turnpike_catalog::keys;
 use turnpike_control::Control;
 use turnpike_control::stage_path;
 use turnpike_control::wire::{Answer, Call, Error, MAX_BODY};
-use turnpike_model::http::{self};
+use turnpike_model::http;
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::rest::Snapshot;
 
