@@ -28,15 +28,6 @@ impl<R> Replies<R> {
         self.gaps.iter().map(|(node, _)| *node).collect()
     }
 
-    /// The members that responded, but whose release does not know the message.
-    pub fn outdated(&self) -> Vec<NodeId> {
-        let gaps = self
-            .gaps
-            .iter()
-            .filter(|(_, error)| error.is_unknown_message() && !error.is_too_early());
-        gaps.map(|(node, _)| *node).collect()
-    }
-
     /// The replies without their senders.
     pub fn into_values(self) -> impl Iterator<Item = R> {
         self.found.into_iter().map(|(_, reply)| reply)

@@ -18,7 +18,7 @@ impl ReleaseNumber {
     }
 
     /// Reads a version such as `0.4.0`. A suffix such as `-rc.1` is ignored.
-    pub(crate) fn parse(version: &str) -> Option<Self> {
+    pub fn parse(version: &str) -> Option<Self> {
         let mut numbers = version.split(['.', '-', '+']).map(|number| number.parse().ok());
         Some(Self(numbers.next()??, numbers.next()??, numbers.next()??))
     }

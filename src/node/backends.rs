@@ -139,7 +139,7 @@ fn grouped(
     let unknown = json!({
         "state": "unknown",
         "reason": null,
-        "description": "No response: the node is unreachable or runs an earlier release",
+        "description": "No response: the node is unreachable",
         "nodes": silent,
         "inFlight": null,
     });

@@ -5,7 +5,7 @@
 //! and the body, in a file by then, against its hash before anything becomes of it.
 
 use std::collections::BTreeSet;
-use std::io::{self, Write};
+use std::io::{self, Seek, Write};
 
 use actix_web::HttpResponse;
 use actix_web::body::BodyStream;
@@ -14,16 +14,18 @@ use aws_lc_rs::digest::{Context, SHA256};
 use bytes::Bytes;
 use futures_util::{Stream, stream};
 use serde_json::{Value, json};
-use turnpike_cluster::backup::{Backup, BackupError, RestoreError, Scratch};
+use turnpike_cluster::backup::{self, Backup, BackupError, FrameError, RestoreError, Scratch};
 use turnpike_cluster::{BlobError, BlobId, Cluster};
 
 use super::shared::Shared;
-use super::{origins, throttling};
+use super::throttling;
+use turnpike_catalog::migrations::Evidence;
 use turnpike_catalog::usage::INCOMPLETE;
 use turnpike_catalog::{Catalog, SecretMismatch, keys};
 use turnpike_control::listener;
 use turnpike_control::wire::{Answer, Call, Error};
 use turnpike_model::text::error_chain;
+use turnpike_model::throttling::Throttling;
 
 /// Maximum size of a backup that is restored, in bytes. Documents have a lower limit of their own;
 /// the rest are packages of functions, which need only the disk.
@@ -161,19 +163,31 @@ async fn store_upload(
     Ok(file)
 }
 
-/// Copies the backup's throttle settings and the origins of its APIs. Returns the file and the number
-/// of copied documents.
+/// Copies the backup's throttle settings and the state of its migrations. Returns the file and the
+/// number of copied documents.
 async fn adopt_settings(catalog: &Catalog, mut file: Scratch) -> Result<(Scratch, u64), Error> {
-    let read = tokio::task::spawn_blocking(move || {
-        let found = throttling::of_backup(&mut file)
-            .and_then(|it| Ok((it, origins::of_backup(&mut file)?)));
-        (found, file)
-    });
+    let read = tokio::task::spawn_blocking(move || (settings_of(&mut file), file));
     let (found, file) = read.await.map_err(|_| Error::internal())?;
     let (settings, evidence) = found.map_err(|error| refused(RestoreError::Backup(error)))?;
+    let of_migrations = catalog.adopt_migration(&evidence).await?;
     throttling::adopt(catalog, settings).await?;
-    origins::adopt(catalog, evidence.origins()).await?;
-    Ok((file, u64::from(settings.is_some()) + u64::from(evidence.is_stored())))
+    Ok((file, u64::from(settings.is_some()) + of_migrations))
+}
+
+/// Blocks while it reads the whole backup.
+fn settings_of(file: &mut Scratch) -> Result<(Option<Throttling>, Evidence), backup::Error> {
+    let (wanted, mut stored, mut evidence) = (keys::throttling(), None, Evidence::default());
+    file.rewind().map_err(FrameError::Read)?;
+    let summary = backup::inspect(file, |key, value| {
+        evidence.add(key, value);
+        if key == wanted.as_str() {
+            stored = Some(value.to_vec());
+        }
+    })?;
+    evidence.served_by(&summary.header.release);
+    let settings =
+        stored.and_then(|it| evidence.migration().decode(wanted.as_str(), &it, |_| None).ok());
+    Ok((settings, evidence))
 }
 
 /// Rejects a backup whose secrets this cluster could not use. A restore can't be undone, and a second

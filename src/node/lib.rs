@@ -32,7 +32,7 @@ mod health;
 mod listeners;
 pub mod log_tail;
 mod memory;
-mod origins;
+mod migrations;
 mod outbound;
 mod portal_calls;
 mod portal_host;
@@ -337,7 +337,8 @@ async fn join(
     let catalog = Catalog::new(cluster.clone());
     catalog.set_budget(memory::for_catalog(options));
     // Only a removal stops a node that is starting.
-    if !cluster.caught_up().await.map_err(|_| Error::Removed(cluster.id()))? {
+    let has_majority = cluster.caught_up().await.map_err(|_| Error::Removed(cluster.id()))?;
+    if !has_majority {
         tracing::warn!(
             "could not catch up with the cluster: no majority responds; serving from local data"
         );
@@ -345,7 +346,7 @@ async fn join(
     if cluster.has_bootstrapped() {
         throttling::initialize(&catalog).await;
     }
-    origins::start(&catalog).await;
+    migrations::start(&catalog, has_majority).await;
     tasks::align_turns(cluster.started());
     Ok((cluster, catalog, reporter, reports))
 }
@@ -426,12 +427,6 @@ fn start_tasks(shared: &Shared, config: &Config, orphans: OrphanedConnections) {
     tasks::spawn_local(shared.figures.clone().upkeep());
     tasks::spawn_local(Arc::clone(&shared.stacks).run(shared.cluster.clone()));
     functions::tell(&shared.cluster, shared.reach.lambda.functions());
-    let outbound = turnpike_upgrade::Outbound {
-        destinations: config.destinations.clone(),
-        reaches_private_apis: config.integrations_reach_private_apis,
-        listeners: None,
-    };
-    tasks::spawn_local(origins::log_stopped_apis(shared.control.catalog.clone(), outbound));
     alarms::start(shared, config.destinations.clone());
     audit::start(shared, config);
     let sales = turnpike_sales::Sales::new(shared.control.catalog.clone(), shared.clock.clone());

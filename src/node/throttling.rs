@@ -1,12 +1,9 @@
 //! The cluster's throttle settings: their first value, the operator's changes, and restores.
 
-use std::io::Seek;
-
 use serde::Deserialize;
 use serde_json::json;
-use turnpike_cluster::backup::{self, FrameError, Scratch};
 
-use turnpike_catalog::{Catalog, Document, Edit, keys};
+use turnpike_catalog::{Catalog, Edit, keys};
 use turnpike_control::wire::{Answer, Error};
 use turnpike_model::throttling::{AccountThrottle, ThrottleScope, Throttling};
 
@@ -22,7 +19,7 @@ struct Change {
 
 /// Makes a cluster that this node has just created count its throttles together.
 pub(super) async fn initialize(catalog: &Catalog) {
-    let settings = Throttling { scope: Some(ThrottleScope::Cluster), account: None };
+    let settings = Throttling { scope: ThrottleScope::Cluster, account: None };
     if let Err(error) = catalog.commit(Edit::new().create(&keys::throttling(), &settings)).await {
         tracing::warn!(
             %error,
@@ -34,7 +31,7 @@ pub(super) async fn initialize(catalog: &Catalog) {
 
 /// Responds with this node's copy of the settings.
 pub(super) fn show(catalog: &Catalog) -> Result<Answer, Error> {
-    Ok(respond(read(catalog)?.unwrap_or_default()))
+    Ok(respond(read(catalog)?))
 }
 
 /// Changes the settings, and waits until the live nodes apply them.
@@ -47,7 +44,7 @@ pub(super) async fn change(
     let found = catalog.get(&key)?;
     let before = found.as_ref().map(|found| found.value).unwrap_or_default();
     let settings = Throttling {
-        scope: change.scope.or(before.scope),
+        scope: change.scope.unwrap_or(before.scope),
         account: change.account.or(before.account).filter(|_| !change.remove_account),
     };
     let edit = Edit::new().upsert(&key, found.as_ref(), &settings);
@@ -58,7 +55,7 @@ pub(super) async fn change(
         error => error.into(),
     })?;
     catalog.settled(index, control.settings.settle_within).await;
-    Ok(respond(settings))
+    Ok(respond(Some(settings)))
 }
 
 fn parse(body: &[u8]) -> Result<Change, Error> {
@@ -75,20 +72,8 @@ fn parse(body: &[u8]) -> Result<Change, Error> {
     }
 }
 
-/// Finds the settings in a backup. Blocks while it reads the whole file.
-pub(super) fn of_backup(file: &mut Scratch) -> Result<Option<Throttling>, backup::Error> {
-    let (wanted, mut found) = (keys::throttling(), None);
-    file.rewind().map_err(FrameError::Read)?;
-    backup::inspect(file, |key, value| {
-        if key == wanted.as_str() {
-            found = Throttling::decode(value).ok();
-        }
-    })?;
-    Ok(found)
-}
-
-/// Replaces the settings with a backup's, so that its APIs are throttled as they were. A backup of
-/// 0.2.0 has no settings. The restore itself can neither replace nor remove an existing document.
+/// Replaces the settings with a backup's, so that its APIs are throttled as they were.
+/// The restore itself can neither replace nor remove an existing document.
 pub(super) async fn adopt(catalog: &Catalog, settings: Option<Throttling>) -> Result<(), Error> {
     // An interrupted restore has already adopted the settings, and blocks all other changes.
     if read(catalog)? != settings && catalog.cluster().restoring().is_none() {
@@ -105,7 +90,7 @@ fn read(catalog: &Catalog) -> Result<Option<Throttling>, Error> {
     Ok(catalog.get(&keys::throttling())?.map(|found| found.value))
 }
 
-fn respond(Throttling { scope, account }: Throttling) -> Answer {
-    let (chosen, scope) = (scope.is_some(), scope.unwrap_or(ThrottleScope::Node));
-    Answer::json(200, json!({"scope": scope, "scopeChosen": chosen, "account": account}))
+fn respond(stored: Option<Throttling>) -> Answer {
+    let Throttling { scope, account } = stored.unwrap_or_default();
+    Answer::json(200, json!({"scope": scope, "scopeChosen": stored.is_some(), "account": account}))
 }

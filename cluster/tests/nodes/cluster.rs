@@ -417,17 +417,17 @@ async fn a_query_to_all_members_reports_its_gaps() {
         (sandbox.nodes[0].clone(), Greet("hi".to_owned()), Duration::from_secs(5));
     let replies = node.ask_all(&greet, within).await;
     assert_eq!(replies.found, [(1, "hi 1".to_owned()), (2, "hi 2".to_owned())]);
-    assert_eq!(replies.outdated(), [3]);
+    assert_eq!(replies.silent(), [3]);
     let replies = replies.read(|reply| (reply == "hi 2").then_some(()));
-    assert_eq!((replies.silent(), replies.outdated()), (vec![1, 3], vec![3]));
+    assert_eq!(replies.silent(), [1, 3]);
     assert_eq!(node.ask_live(&greet, within, Duration::ZERO).await.silent(), [2, 3]);
     sandbox.nodes.remove(1).stop().await;
     let replies = node.ask_each(&node.other_ids(), &greet, within).await;
-    assert_eq!((replies.silent(), replies.outdated()), (vec![2, 3], vec![3]));
+    assert_eq!(replies.silent(), [2, 3]);
 }
 
 #[tokio::test]
-async fn a_node_that_is_still_registering_handlers_is_not_outdated() {
+async fn a_node_that_is_still_registering_handlers_says_so() {
     let sandbox = Sandbox::one_node().await;
     let (node, greet) = (&sandbox.nodes[0], Greet("hi".to_owned()));
     let mut tuning = turnpike_cluster::Tuning::default();
@@ -435,10 +435,10 @@ async fn a_node_that_is_still_registering_handlers_is_not_outdated() {
     let config = sandbox.config(2, Start::Join(vec![node.address().to_string()]));
     let starting = Cluster::start_with(config, tuning).await.expect("joined");
     let ask = || node.ask_each(&[2], &greet, Duration::from_secs(30));
-    let replies = ask().await;
-    assert_eq!((replies.silent(), replies.outdated()), (vec![2], vec![]));
+    assert!(ask().await.gaps[0].1.is_too_early());
     starting.handlers_registered();
-    assert_eq!(ask().await.outdated(), [2]);
+    let (_, error) = &ask().await.gaps[0];
+    assert!(error.is_unknown_message() && !error.is_too_early());
     starting.stop().await;
 }
 

@@ -11,6 +11,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use turnpike_cluster as cluster;
 
+use super::migrations::{self, Conversion};
 use super::{Backend, DataKeyId, Error, Guarded, Sealed};
 use turnpike_model::annotations::Annotations;
 use turnpike_model::balancer::{LoadBalancer, TargetGroup};
@@ -81,7 +82,6 @@ impl Document for UsagePlanKey {}
 impl Document for Usage {}
 impl Document for OpenDay {}
 impl Document for Throttling {}
-impl Document for turnpike_model::rest::behavior::Origins {}
 impl Document for AccessAssociation {}
 impl Document for BasePathMapping {}
 impl Document for RoutingRule {}
@@ -294,13 +294,13 @@ impl Document for Annotations {
     compressed!();
 }
 
-fn compress(value: &impl Serialize) -> std::io::Result<Vec<u8>> {
+pub(super) fn compress(value: &impl Serialize) -> std::io::Result<Vec<u8>> {
     let mut encoder = DeflateEncoder::new(Vec::new(), Compression::fast());
     encoder.write_all(&serde_json::to_vec(value)?)?;
     encoder.finish()
 }
 
-fn decompress<T: DeserializeOwned>(bytes: &[u8]) -> std::io::Result<T> {
+pub(super) fn decompress<T: DeserializeOwned>(bytes: &[u8]) -> std::io::Result<T> {
     let mut text = Vec::new();
     DeflateDecoder::new(bytes).take(MAX_DECOMPRESSED).read_to_end(&mut text)?;
     Ok(serde_json::from_slice(&text)?)
@@ -315,26 +315,22 @@ pub struct Stored<T> {
     pub value: T,
 }
 
-impl<T: Document> Stored<T> {
-    pub(super) fn read(key: &str, document: &cluster::Document) -> Result<Self, Error> {
-        match T::decode(&document.value) {
-            Ok(value) => Ok(Self { revision: document.revision, value }),
-            Err(error) => Err(Error::Corrupt { key: key.to_owned(), source: Arc::new(error) }),
-        }
-    }
-}
-
 /// A document that is not decoded yet: cheap to take under the catalog's lock, to be decoded
 /// outside.
 pub struct EncodedDocument<T> {
     key: String,
     document: cluster::Document,
+    conversion: Option<Conversion>,
     kind: PhantomData<fn() -> T>,
 }
 
 impl<T: Document> EncodedDocument<T> {
-    pub(super) fn new(key: &str, document: cluster::Document) -> Self {
-        Self { key: key.to_owned(), document, kind: PhantomData }
+    pub(super) fn new(
+        key: &str,
+        document: cluster::Document,
+        conversion: Option<Conversion>,
+    ) -> Self {
+        Self { key: key.to_owned(), document, conversion, kind: PhantomData }
     }
 
     /// The last part of its key.
@@ -365,7 +361,13 @@ impl<T: Document> EncodedDocument<T> {
 
     /// Decodes the document.
     pub fn read(&self) -> Result<T, Error> {
-        Ok(Stored::read(&self.key, &self.document)?.value)
+        migrations::decode(self.conversion.as_ref(), self.bytes())
+            .map_err(|error| Error::Corrupt { key: self.key.clone(), source: Arc::new(error) })
+    }
+
+    /// Decodes the document, and adds its revision.
+    pub(super) fn stored(&self) -> Result<Stored<T>, Error> {
+        Ok(Stored { revision: self.revision(), value: self.read()? })
     }
 }
 

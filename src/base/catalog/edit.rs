@@ -157,7 +157,7 @@ impl Edit {
         self.guarded.iter().map(|(key, change)| guard(key, change)).collect()
     }
 
-    fn when(mut self, condition: Condition) -> Self {
+    pub(super) fn when(mut self, condition: Condition) -> Self {
         self.transaction = self.transaction.when(condition);
         self
     }

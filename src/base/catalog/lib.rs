@@ -18,7 +18,6 @@ mod guarded;
 mod keyring;
 pub mod keys;
 pub mod migrations;
-mod origins;
 mod outdated;
 mod revisions;
 mod sealed;
@@ -28,13 +27,14 @@ mod transfer;
 pub mod usage;
 mod witness;
 
+use std::cell::OnceCell;
 use std::collections::HashSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use memchr::memmem::Finder;
-use turnpike_cluster::{Cluster, Fork, NoSpace, Settled, TransactError, View, Watch};
+use turnpike_cluster::{Cluster, Fork, NoSpace, Settled, TransactError, Transaction, View, Watch};
 
 pub use api_keys::JoinError;
 pub use backup_secrets::SecretMismatch;
@@ -57,6 +57,7 @@ pub use usage::MeasuredUsage;
 pub use witness::{Witness, witnessed};
 
 use keyring::Keyring;
+use migrations::{KnownOrigins, Migration};
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::rest::SealedValue;
 
@@ -65,7 +66,7 @@ use turnpike_model::rest::SealedValue;
 pub struct Catalog {
     cluster: Cluster,
     keyring: Arc<Keyring>,
-    origins: Arc<origins::Known>,
+    origins: Arc<KnownOrigins>,
     budget: Arc<budget::Budget>,
     /// Decides about guarded values that edits change; without one every change is made.
     guard: Option<Guard>,
@@ -146,6 +147,8 @@ impl Error {
 /// A consistent view of the documents, as of one commit.
 pub struct Documents<'a> {
     view: &'a View<'a>,
+    origins: &'a KnownOrigins,
+    migration: OnceCell<Migration>,
 }
 
 impl Catalog {
@@ -165,8 +168,7 @@ impl Catalog {
     /// A catalog with a private copy of the documents. Its commits and blobs never reach the cluster.
     pub fn fork(&self) -> Self {
         let fork = Some(Arc::new(self.cluster.fork()));
-        // The cache of origins goes by revision, and a fork has its own revisions.
-        Self { fork, origins: Arc::default(), ..self.clone() }
+        Self { fork, origins: Arc::new(self.origins.forked()), ..self.clone() }
     }
 
     /// Whether this catalog is a [fork](Self::fork).
@@ -202,13 +204,13 @@ impl Catalog {
     /// Reads documents, all as of one commit. `look` runs under a lock that writers wait for, so it
     /// must be quick.
     pub fn read<T>(&self, look: impl FnOnce(&Documents<'_>) -> T) -> T {
-        self.cluster.read_from(self.fork.as_deref(), |view| look(&Documents { view }))
+        self.cluster
+            .read_from(self.fork.as_deref(), |view| look(&Documents::new(view, &self.origins)))
     }
 
     /// Reads one document, and decodes it outside the lock.
     pub fn get<T: Document>(&self, key: &Key<T>) -> Result<Option<Stored<T>>, Error> {
-        let Some(found) = self.read(|documents| documents.pick(key)) else { return Ok(None) };
-        Ok(Some(Stored { revision: found.revision(), value: found.read()? }))
+        self.read(|documents| documents.pick(key)).map(|found| found.stored()).transpose()
     }
 
     /// Takes all documents directly under a prefix, without decoding them.
@@ -224,7 +226,13 @@ impl Catalog {
     /// Commits an edit, with what its [`Witness`] adds; returns the index of the commit.
     pub async fn commit(&self, edit: Edit) -> Result<u64, Error> {
         let added = edit.check(self.guard.as_ref())?;
-        let transaction = witness::with_record(edit).and(added).into_transaction()?;
+        let mut transaction = witness::with_record(edit).and(added).into_transaction()?;
+        self.add_former_members(&mut transaction)?;
+        self.transact(transaction).await
+    }
+
+    /// Commits a transaction whose documents have the bytes to store.
+    async fn transact(&self, transaction: Transaction) -> Result<u64, Error> {
         self.check_secrets(&transaction)?;
         self.check_budget(&transaction)?;
         if let Some(fork) = &self.fork {
@@ -320,7 +328,21 @@ impl Catalog {
     }
 }
 
-impl Documents<'_> {
+impl<'a> Documents<'a> {
+    fn new(view: &'a View<'a>, origins: &'a KnownOrigins) -> Self {
+        Self { view, origins, migration: OnceCell::new() }
+    }
+
+    /// A stored document, with the conversion that decoding it needs.
+    fn encoded<T: Document>(
+        &self,
+        key: &str,
+        stored: turnpike_cluster::Document,
+    ) -> EncodedDocument<T> {
+        let conversion = self.conversion(key, &stored.value);
+        EncodedDocument::new(key, stored, conversion)
+    }
+
     /// Index of the commit that this view is as of.
     pub fn index(&self) -> u64 {
         self.view.index()
@@ -328,15 +350,12 @@ impl Documents<'_> {
 
     /// Reads a document, if it exists.
     pub fn get<T: Document>(&self, key: &Key<T>) -> Result<Option<Stored<T>>, Error> {
-        self.view
-            .get(key.as_str())
-            .map(|document| Stored::read(key.as_str(), &document))
-            .transpose()
+        self.pick(key).map(|found| found.stored()).transpose()
     }
 
     /// Takes a document without decoding it, for decoding outside the lock.
     pub fn pick<T: Document>(&self, key: &Key<T>) -> Option<EncodedDocument<T>> {
-        self.view.get(key.as_str()).map(|document| EncodedDocument::new(key.as_str(), document))
+        self.view.get(key.as_str()).map(|document| self.encoded(key.as_str(), document))
     }
 
     /// All stages of all REST APIs.
@@ -384,7 +403,7 @@ impl Documents<'_> {
     pub fn list<T: Document>(&self, prefix: &Prefix<T>) -> Result<Vec<Stored<T>>, Error> {
         self.view
             .children(prefix.as_str())
-            .map(|(key, document)| Stored::read(&key, &document))
+            .map(|(key, document)| self.encoded(&key, document).stored())
             .collect()
     }
 
@@ -397,7 +416,7 @@ impl Documents<'_> {
         limit: usize,
     ) -> Vec<EncodedDocument<T>> {
         let children = self.view.children_after(prefix.as_str(), after.unwrap_or_default());
-        children.take(limit).map(|(key, document)| EncodedDocument::new(&key, document)).collect()
+        children.take(limit).map(|(key, document)| self.encoded(&key, document)).collect()
     }
 
     /// One short step of a search among the documents directly under a prefix, starting with the one
@@ -413,7 +432,7 @@ impl Documents<'_> {
         let matches = |bytes: &[u8]| finders.iter().all(|finder| finder.find(bytes).is_some());
         let (found, next) = self.view.search(prefix, &format!("{prefix}{from}"), &matches);
         let children = found.into_iter().filter(|(key, _)| !key[prefix.len()..].contains('/'));
-        let found = children.map(|(key, document)| EncodedDocument::new(&key, document)).collect();
+        let found = children.map(|(key, document)| self.encoded(&key, document)).collect();
         (found, next.and_then(|key| Some(key.strip_prefix(prefix)?.to_owned())))
     }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use turnpike_cluster as cluster;
 
-use super::{Catalog, DataKeyId, Edit, Error, Key, Sealed, Stored, keys, sealed};
+use super::{Catalog, DataKeyId, Document, Edit, Error, Key, Sealed, Stored, keys, sealed};
 use turnpike_model::rest::ApiKey;
 
 /// Number of documents that are looked at under the catalog's lock at a time, and the maximum
@@ -58,8 +58,8 @@ impl Catalog {
         }
         let (place, cluster_key) = (keys::current_data_key(), self.cluster_key());
         let current =
-            current.map(|it| Stored::<DataKeyId>::read(place.as_str(), &it)).transpose()?;
-        let read = |(key, document): (Arc<str>, _)| OutdatedSecret::read(&key, &document);
+            current.map(|it| self.decode_stored::<DataKeyId>(place.as_str(), it)).transpose()?;
+        let read = |(key, document): (Arc<str>, _)| OutdatedSecret::read(self, &key, document);
         let secrets = found.into_iter().map(read).filter_map(Result::transpose);
         let is_current = |secret: &OutdatedSecret| match &current {
             Some(current) => secret.data_key() == Some(&current.value.0),
@@ -67,6 +67,14 @@ impl Catalog {
         };
         let is_outdated = |secret: &Result<_, _>| !secret.as_ref().is_ok_and(is_current);
         secrets.filter(is_outdated).collect::<Result<_, _>>().map(Some)
+    }
+
+    fn decode_stored<T: Document>(
+        &self,
+        key: &str,
+        document: cluster::Document,
+    ) -> Result<Stored<T>, Error> {
+        self.read(|documents| documents.encoded(key, document)).stored()
     }
 
     /// Whether this node can decrypt a secret.
@@ -98,13 +106,17 @@ impl Catalog {
 
 impl OutdatedSecret {
     /// Reads a document, if it has a secret.
-    fn read(key: &str, document: &cluster::Document) -> Result<Option<Self>, Error> {
+    fn read(
+        catalog: &Catalog,
+        key: &str,
+        document: cluster::Document,
+    ) -> Result<Option<Self>, Error> {
         if let Some(key) = keys::sealed(key) {
-            let found = Stored::read(key.as_str(), document)?;
+            let found = catalog.decode_stored(key.as_str(), document)?;
             return Ok(Some(Self::Document(key, found)));
         }
         let Some(id) = keys::parse_api_key(key) else { return Ok(None) };
-        Ok(Some(Self::Value(keys::api_key(&id), Stored::read(key, document)?)))
+        Ok(Some(Self::Value(keys::api_key(&id), catalog.decode_stored(key, document)?)))
     }
 
     fn is_encrypted_with(&self, key: &[u8; 32]) -> bool {
@@ -152,12 +164,13 @@ mod tests {
 
     /// The secrets that a key derived from the cluster's secret opens.
     fn opened_by_the_clusters_secret(cluster: &Cluster) -> usize {
+        let catalog = Catalog::new(cluster.clone());
         let key = cluster.derive_key("catalog/sealed/1");
         let opens = |(name, document): &(Arc<str>, cluster::Document)| {
-            let secret = OutdatedSecret::read(name, document).expect("readable");
+            let secret = OutdatedSecret::read(&catalog, name, document.clone()).expect("readable");
             secret.is_some_and(|secret| secret.is_encrypted_with(&key))
         };
-        cluster.read(|view| view.scan("").filter(opens).count())
+        cluster.read(|view| Vec::from_iter(view.scan(""))).into_iter().filter(opens).count()
     }
 
     #[tokio::test(flavor = "multi_thread")]

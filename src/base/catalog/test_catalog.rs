@@ -16,7 +16,7 @@ pub struct Proposal(Transaction);
 impl TestCatalog {
     /// Reads documents, all as of one commit.
     pub fn read<T>(&self, look: impl FnOnce(&Documents<'_>) -> T) -> T {
-        self.0.read(|view| look(&Documents { view }))
+        self.0.read(|view| look(&Documents::new(view, &Default::default())))
     }
 
     /// Commits the next edit in the agreed order.

@@ -66,7 +66,9 @@ impl Catalog {
         let position = found.last().filter(|_| is_full).map(|(key, _)| key.to_string());
         let mut documents = Vec::new();
         for (key, document) in found.iter().filter(|(key, _)| validator(key).is_some()) {
-            let mut bytes = document.value.to_vec();
+            let conversion = self.read(|all| all.conversion(key, &document.value));
+            let converted = conversion.and_then(|it| it.apply(&document.value).ok()?.bytes);
+            let mut bytes = converted.unwrap_or_else(|| document.value.to_vec());
             if keys::sealed(key).is_some() {
                 let secret = Sealed::decode(&bytes).ok().and_then(|sealed| self.unseal(&sealed));
                 let unreadable = || {

@@ -30,7 +30,7 @@ pub struct Annotations {
     /// The parts that `x-amazon-apigateway-documentation` listed, with their properties.
     pub listed_parts: Vec<(Location, String)>,
     /// The fingerprints of the parts and values that the documents declared. Everything else in the
-    /// API is the operator's. Empty if a release before 0.5.0 made the last import.
+    /// API is the operator's. If it is empty, the other members stand in.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub declared: BTreeSet<String>,
     /// The last document's names that look misspelled, each as a warning.

@@ -10,9 +10,9 @@ use base64::engine::general_purpose::URL_SAFE as BASE64;
 use serde::{Deserialize, Serialize};
 
 /// The tag that makes a stage's connections resumable: `on` or `off`.
-pub const RESUME_TAG: &str = "websocket-resume";
+pub const RESUME_TAG: &str = "turnpike:websocket-resume";
 /// The tag that lets WebSocket connections pass through a REST or HTTP stage: `on` or `off`.
-pub const PASSTHROUGH_TAG: &str = "websocket-passthrough";
+pub const PASSTHROUGH_TAG: &str = "turnpike:websocket-passthrough";
 /// The tag of an API or a stage that limits the duration of its streams and connections.
 pub const STREAM_LIFETIME_TAG: &str = "turnpike:max-stream-seconds";
 /// Marks an `@connections` call, so that the route of a REST or HTTP API does not forward it.

@@ -24,11 +24,10 @@ pub struct Function {
     pub latest: Version,
     /// Number of the latest published version; zero if there is none.
     pub published: u64,
-    /// Whether `$LATEST` is unchanged since it was last published. Absent if an earlier release
-    /// wrote the document.
+    /// Whether `$LATEST` is unchanged since it was last published. If absent, the versions are compared.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub is_published: Option<bool>,
-    /// Whether recursive invocation loops are stopped. Earlier releases allowed them.
+    /// Whether recursive invocation loops are stopped.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub stops_loops: bool,
     /// The retired runtime that the function has left. A rollback may return to it.

@@ -3,11 +3,11 @@
 //! These types are what the catalog stores. Clients see others: the control planes translate, so
 //! that their format follows AWS's API while the stored documents can evolve independently.
 
-pub mod active_tags;
 pub mod annotations;
 pub mod arn;
 pub mod balancer;
 pub mod certificate;
+pub mod closure;
 pub mod connection;
 pub mod cost;
 pub mod duration;
@@ -32,6 +32,7 @@ pub mod readings;
 pub mod rest;
 pub mod sampling;
 pub mod spelling;
+mod tagged;
 pub mod tags;
 pub mod text;
 pub mod throttling;

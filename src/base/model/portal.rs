@@ -4,9 +4,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::active_tags::{ActiveTags, tagged};
 use crate::id::{ApiId, StageName};
 use crate::rest::{Strings, Verb, spelled};
+use crate::tagged::tagged;
 
 /// Length of the IDs of portals, products and pages.
 pub const ID_LENGTH: usize = 10;
@@ -75,9 +75,6 @@ pub struct Product {
     pub modified: i64,
     /// Tags.
     pub tags: Strings,
-    /// The newer names among the tags that act.
-    #[serde(default, skip_serializing_if = "ActiveTags::is_empty")]
-    pub active_tags: ActiveTags,
 }
 
 tagged!(Product);

@@ -18,7 +18,7 @@ pub const PREVIEW_TOKEN: &str = "preview";
 /// The tag that marks the product of a stage. Its value is `API/STAGE`.
 pub const STAGE_TAG: &str = "turnpike-stage";
 /// The tag of a product that chooses the address of its stages.
-pub const ADDRESS_TAG: &str = "turnpike-address";
+pub const ADDRESS_TAG: &str = "turnpike:address";
 
 /// One of the two sites of a portal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -27,7 +27,7 @@ pub enum PathReading {
 }
 
 impl PathReading {
-    /// Reads an API's tags. Earlier releases stored any value, so an invalid one is ignored.
+    /// Reads an API's tags. An invalid value is ignored.
     pub fn of_tags(tags: &Strings) -> Self {
         if tags.get(PATHS_TAG).is_some_and(|it| it == LITERAL) { Self::Literal } else { Self::Any }
     }

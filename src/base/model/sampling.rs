@@ -7,7 +7,7 @@ use crate::rest::Strings;
 /// The name of the rule that applies if no other does.
 pub const DEFAULT_RULE: &str = "Default";
 /// The tag of a stage of V2 that stands for `tracingEnabled`, with its value.
-pub const TRACING_TAG: (&str, &str) = ("tracing", "active");
+pub const TRACING_TAG: (&str, &str) = ("turnpike:tracing", "active");
 
 /// A sampling rule. Its patterns may have the wildcards `*` and `?`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -2,24 +2,24 @@
 
 use serde::{Deserialize, Serialize};
 
-/// How throttles are counted, and the account's limit. A cluster that 0.2.0 created has the
-/// defaults, so that an upgrade does not tighten its limits.
+/// How throttles are counted, and the account's limit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Throttling {
-    /// The scope of all throttles; `None` until one is chosen, which counts per node.
-    pub scope: Option<ThrottleScope>,
+    /// The scope of all throttles.
+    pub scope: ThrottleScope,
     /// The limit for the requests to all APIs together; `None` if there is no limit.
     pub account: Option<AccountThrottle>,
 }
 
 /// The nodes that share a throttle's rate and burst.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ThrottleScope {
     /// All nodes together allow the limit.
     Cluster,
-    /// Each node allows the whole limit.
+    /// Each node allows the whole limit. This applies until the settings are stored.
+    #[default]
     Node,
 }
 

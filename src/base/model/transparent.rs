@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use crate::active_tags::Tagged;
 use crate::rest::spelled;
+use crate::tagged::Tagged;
 use crate::text::is_alphanumeric_or;
 
 /// The tag that makes an HTTP API transparent, with the value `on`.

@@ -48,8 +48,7 @@ pub struct Resource {
     pub replaced: Option<(String, Option<Edition>)>,
 }
 
-/// The member of a definition, and of some responses, that holds an [`Edition`]. Release 0.3.0 keeps
-/// it there when it changes tags, and drops it when it replaces the definition.
+/// The member of a definition, and of some responses, that holds an [`Edition`].
 pub const EDITION: &str = "TurnpikeEdition";
 /// The header with which a stack marks an update as a rollback.
 pub const ROLLBACK: &str = "x-turnpike-rollback";
@@ -103,8 +102,7 @@ pub fn lowercase_field_names(value: &mut Value) {
 }
 
 impl Resource {
-    /// `None` if it was last saved while the cluster had a node of 0.3.0. Its patterns then have the
-    /// syntax of the crate `regex`, and the rules that this release skipped only count.
+    /// The definition's edition. Without one, its meaning is not fixed, so it does not compile.
     pub fn edition(&self) -> Option<Edition> {
         Edition::deserialize(self.definition.get(EDITION)?).ok()
     }

@@ -63,6 +63,7 @@ pub(crate) async fn download(
     remote: &Remote,
     mut take: impl FnMut(&[u8]) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
+    // Without the parameter, a node of 0.5.0 writes a format that stores equal deployments repeatedly.
     let mut answer = remote.download(&format!("{BACKUP}?maxFormat={}", backup::MAX_FORMAT)).await?;
     let (progress, mut received) = (Progress::new(), 0);
     loop {

@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use crate::remote::Remote;
+use turnpike_catalog::migrations::tag_in_response;
 use turnpike_import::Client;
 use turnpike_import::apis::ApiType;
 use turnpike_model::json::{items, text};
@@ -30,7 +31,7 @@ pub(super) async fn of(remote: &Remote, kind: ApiType, id: &str, existed: bool) 
             (false, ApiType::Http) => format!(
                 "deploy it:  aws apigatewayv2 create-deployment --api-id {id} --stage-name {name}"
             ),
-            (true, _) if stage["tags"][ROLLOUT_TAG].is_null() => {
+            (true, _) if tag_in_response(&stage["tags"], ROLLOUT_TAG).is_none() => {
                 format!(
                     "the auto-deploy stage {} now serves the updated API",
                     text(&stage["stageName"])

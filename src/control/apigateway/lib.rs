@@ -6,7 +6,6 @@
 pub mod adapter;
 pub mod apigateway;
 pub mod apigatewayv2;
-pub mod behavior;
 mod choices;
 pub mod conversion;
 mod counts;

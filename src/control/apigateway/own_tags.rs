@@ -1,65 +1,47 @@
 //! Checks a change of Turnpike's own tags against their [table](turnpike_model::tags::TAGS).
 
-use turnpike_catalog::{Catalog, Feature};
+use turnpike_catalog::migrations;
 use turnpike_control::wire::Error;
 use turnpike_control::{Control, system_tags};
-use turnpike_model::connection::{PASSTHROUGH_TAG, RESUME_TAG, STREAM_LIFETIME_TAG};
+use turnpike_model::connection::{PASSTHROUGH_TAG, RESUME_TAG};
 use turnpike_model::cost::{COST_TAG, Cost};
-use turnpike_model::http::{ResponseCache, RouteKey, TRANSFER_MODE_TAG};
-use turnpike_model::readings::PATHS_TAG;
-use turnpike_model::rest::behavior::{BEHAVIOR_TAG, BehaviorVersion};
-use turnpike_model::rest::{ROLLOUT_TAG, Strings, USAGE_IDENTIFIER_TAG};
-use turnpike_model::tags::{self, ActiveTags, Naming, Tag, TagHolder, TagValues, Tagged};
+use turnpike_model::http::{ResponseCache, RouteKey};
+use turnpike_model::rest::{Strings, USAGE_IDENTIFIER_TAG};
+use turnpike_model::tags::{self, Tag, TagHolder, TagValues};
 use turnpike_rollouts::plan::Plan;
 
-/// Checks the tags of a new resource, and returns its active names.
-pub(crate) async fn admit_new(
-    control: &Control,
-    holder: TagHolder,
-    tags: &Strings,
-) -> Result<ActiveTags, Error> {
-    admit(control, holder, &(&Strings::new(), &ActiveTags::default()), tags, tags).await
+/// Checks the tags of a new resource.
+pub(crate) fn admit_new(control: &Control, holder: TagHolder, tags: &Strings) -> Result<(), Error> {
+    admit(control, holder, &Strings::new(), tags, tags)
 }
 
 /// Checks the tags that a call has `written` to a resource, which has `tags` afterwards. Warns about
-/// those without effect, and returns the resource's active names.
+/// those without effect.
 ///
-/// A value that the resource had `before` passes, because earlier releases accepted any value.
-pub(crate) async fn admit(
+/// A value that the resource had `before` passes, because tools write all tags with every change.
+pub(crate) fn admit(
     control: &Control,
     holder: TagHolder,
-    before: &impl Tagged,
+    before: &Strings,
     tags: &Strings,
     written: &Strings,
-) -> Result<ActiveTags, Error> {
-    let (stored, active) = before.stored_tags();
-    let mut active = active.clone();
-    active.retain_present(tags);
-    for (key, value) in written {
-        let Some(tag) = Tag::named(key) else { continue };
-        let is_changed = stored.get(key) != Some(value);
-        match check(holder, tag, key, value) {
-            Err(error) if is_changed => return Err(Error::bad_request(error)),
-            Ok(()) if tag.holders.contains(&holder) => {}
-            Err(_) | Ok(()) => continue,
-        }
-        let is_dormant = tag.is_dormant(key, &active);
-        if is_dormant {
-            require_name(&control.catalog, tag).await?;
-            active.insert(key);
-        }
-        if is_changed || is_dormant {
-            require_value(&control.catalog, tag, value).await?;
-        }
+) -> Result<(), Error> {
+    for (key, value) in written.iter().filter(|(key, value)| before.get(*key) != Some(value)) {
+        let is_valid = |tag: &Tag| check_value(tag, key, value).is_ok();
+        let result = match Tag::named(key) {
+            Some(tag) => check(holder, tag, key, value),
+            None => migrations::check_added_tag(holder, key, is_valid),
+        };
+        result.map_err(Error::bad_request)?;
     }
     // A stack gives its tags to all of its resources.
     let is_in_stack = tags.keys().any(|key| key.starts_with(system_tags::PREFIX));
-    for mistake in tags::mistakes(holder, tags, &active) {
+    for mistake in tags::mistakes(holder, tags) {
         if written.contains_key(&mistake.key) && !(is_in_stack && mistake.misplaced.is_some()) {
             control.warn_of_mistake(&mistake.problem, &mistake.remedy);
         }
     }
-    Ok(active)
+    Ok(())
 }
 
 /// Rejects an invalid value, and a setting that this type of stage can never have.
@@ -67,7 +49,7 @@ fn check(holder: TagHolder, tag: &Tag, key: &str, value: &str) -> Result<(), Str
     if tag.holders.contains(&holder) {
         return check_value(tag, key, value);
     }
-    let apis = match tag.key() {
+    let apis = match tag.name {
         _ if !holder.is_stage() => return Ok(()),
         USAGE_IDENTIFIER_TAG => {
             return Err(format!(
@@ -87,7 +69,7 @@ fn check(holder: TagHolder, tag: &Tag, key: &str, value: &str) -> Result<(), Str
     check_value(tag, key, value)
 }
 
-/// Rejects an invalid value, unless the tag tolerates it.
+/// Rejects an invalid value.
 pub(crate) fn check_value(tag: &Tag, key: &str, value: &str) -> Result<(), String> {
     let invalid = match tag.values {
         TagValues::Plan => {
@@ -96,7 +78,7 @@ pub(crate) fn check_value(tag: &Tag, key: &str, value: &str) -> Result<(), Strin
         }
         TagValues::Cost => return check_cost(key, value),
         TagValues::Cache => return ResponseCache::parse(value).map(drop),
-        _ if tag.tolerates_invalid || tag.accepts(value) => return Ok(()),
+        _ if tag.accepts(value) => return Ok(()),
         TagValues::AnyOf(_) => value.split(' ').find(|word| !tag.accepts(word)).unwrap_or(value),
         _ => value,
     };
@@ -114,57 +96,14 @@ fn check_cost(key: &str, value: &str) -> Result<(), String> {
     Cost::parse(value).map(drop).map_err(describe)
 }
 
-/// Rejects a name that a member of an earlier release would ignore.
-async fn require_name(catalog: &Catalog, tag: &Tag) -> Result<(), Error> {
-    catalog.require(Feature::PREFIXED_TAGS).await.map_err(|missing| {
-        let mut message = format!("Cannot set the tag {}. {missing}", tag.name);
-        if let Naming::Renamed(former) = tag.naming {
-            message += &format!(" Until then, use the name {former}.");
-        }
-        Error::conflict(message)
-    })
-}
-
-/// Rejects a value that a member of an earlier release would ignore.
-async fn require_value(catalog: &Catalog, tag: &Tag, value: &str) -> Result<(), Error> {
-    let feature = match (tag.key(), value) {
-        // As the leader, such a member would serve new deployments without a rollout.
-        (ROLLOUT_TAG, plan) => Plan::newest_feature_of_tag(plan),
-        (BEHAVIOR_TAG, version) => BehaviorVersion::parse(version).map(feature_of_version),
-        (PATHS_TAG, _) => Some(Feature::LITERAL_PATHS),
-        (TRANSFER_MODE_TAG, _) => Some(Feature::STREAMED_RESPONSES),
-        (STREAM_LIFETIME_TAG, _) => Some(Feature::STREAM_LIFETIMES),
-        (RESUME_TAG, "on") => Some(Feature::RESUMABLE_CONNECTIONS),
-        (PASSTHROUGH_TAG, "on") => Some(Feature::PASS_THROUGH),
-        _ => None,
-    };
-    let Some(feature) = feature else { return Ok(()) };
-    catalog.require(feature).await.map_err(|missing| match feature {
-        // Released versions respond with different statuses, on which scripts may rely.
-        Feature::MIRROR_STEPS => {
-            Error::bad_request(format!("Invalid value of tag '{ROLLOUT_TAG}': {missing}"))
-        }
-        _ => Error::conflict(missing),
-    })
-}
-
-/// The feature that members need to obey a behavior version.
-pub(crate) fn feature_of_version(version: BehaviorVersion) -> Feature {
-    use BehaviorVersion::{V0_2, V0_2Plus, V0_3, V0_4, V0_5};
-    match version {
-        V0_2 | V0_2Plus | V0_3 | V0_4 => Feature::BEHAVIOR_VERSIONS,
-        V0_5 => Feature::BEHAVIOR_0_5,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn both_names_reject_the_same_values() {
+    fn invalid_values_are_rejected() {
         use TagHolder::{HttpApi, HttpStage, RestStage, UsagePlan, WebSocketStage};
-        for (holder, former, value, is_accepted) in [
+        for (holder, name, value, is_accepted) in [
             (RestStage, "canary-sticky", "header:X-User", true),
             (RestStage, "canary-sticky", "cookie", false),
             (RestStage, "canary-sticky", "", false),
@@ -174,16 +113,14 @@ mod tests {
             (RestStage, "websocket-resume", "off", true),
             (RestStage, "response-cache", "anything", true),
             (HttpStage, "response-cache", "anything", false),
-            (HttpStage, "tracing", "on", true),
+            (HttpStage, "tracing", "on", false),
             (HttpApi, "rest-features", "api-keys keys", false),
             (WebSocketStage, "usage-identifier", "sub", false),
-            (UsagePlan, "availability", "high", true),
+            (UsagePlan, "availability", "high", false),
             (UsagePlan, "token-holders", "0", false),
         ] {
-            let tag = Tag::named(former).expect("a tag");
-            for key in [former, tag.name] {
-                assert_eq!(check(holder, tag, key, value).is_ok(), is_accepted, "{key}={value}");
-            }
+            let tag = Tag::named(&format!("turnpike:{name}")).expect("a tag");
+            assert_eq!(check(holder, tag, tag.name, value).is_ok(), is_accepted, "{name}={value}");
         }
     }
 }

@@ -198,7 +198,6 @@ impl Options {
     pub(crate) fn command_parameters(&self, mode: Mode) -> String {
         let keep = match mode {
             Mode::Overwrite => "nothing",
-            Mode::Update | Mode::Merge if self.allow_unprotected => "unprotected",
             Mode::Update | Mode::Merge => "all",
         };
         let mut parameters = format!("&turnpike-keep={keep}");

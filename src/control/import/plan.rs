@@ -13,6 +13,7 @@ use crate::stage_review::StageReview;
 use crate::{advice, protection, transparency, usage_plan};
 use turnpike_apigateway::adapter::{self, Document, Operation, Repair};
 use turnpike_apigateway::openapi;
+use turnpike_catalog::migrations::tag_in_response;
 use turnpike_control::text_file;
 use turnpike_model::http::{DEFAULT, FEATURES_TAG};
 use turnpike_model::json::{items, text};
@@ -298,14 +299,14 @@ async fn prepare(
         }
         if let Some(id) = known {
             let api = client.call("GET", &kind.path(&id), None).await?;
-            http_features = Some(text(&api["tags"][FEATURES_TAG]).to_owned());
+            http_features =
+                Some(tag_in_response(&api["tags"], FEATURES_TAG).unwrap_or_default().to_owned());
         }
         let additions = adapter::Options {
             backend: options.backend.clone(),
             validate: options.validate,
             require_api_key: options.requires_key(),
             http_features,
-            features_tag: None,
             max_copied: source.max_expansion,
         };
         document.adapt(&additions).map_err(invalid)?;

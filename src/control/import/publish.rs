@@ -10,6 +10,7 @@ use crate::options::Options;
 use crate::transparency;
 use crate::usage_plan::{self, Access};
 use turnpike_apigateway::adapter::{Guard, Operation};
+use turnpike_catalog::migrations::tag_in_response;
 use turnpike_control::stage_path;
 use turnpike_mapping::query::encoded;
 use turnpike_model::arn;
@@ -70,7 +71,8 @@ pub(crate) async fn publish(
         client.call("GET", &format!("{}/stages/{}", kind.path(id), encoded(stage)), None).await;
     let is_pending =
         standing.as_ref().is_ok_and(|it| Fate::of(it, text(&deployment)) == Fate::Pending);
-    let is_direct = !is_pending && found.as_ref().is_ok_and(|it| it["tags"][ROLLOUT_TAG].is_null());
+    let is_direct = !is_pending
+        && found.as_ref().is_ok_and(|it| tag_in_response(&it["tags"], ROLLOUT_TAG).is_none());
     if let (Ok(standing), Ok(found)) = (&standing, &found)
         && found["autoDeploy"] == true
         && !is_direct

@@ -41,7 +41,6 @@ const KINDS: &[(&[&str], Fate)] = &[
     (&["apikeylinks", "portaldomains", "portalsites", "sales"], PartOf("portals")),
     (&["apikeyformervalues", "apikeyvalues"], PartOf("apikeys")),
     (&["balancertags"], PartOf("balancers/groups")),
-    (&["origins"], PartOf("restapis")),
     (&["alarms"], Listed("alarms")),
     (&["alarmactions", "alarmchange", "alarmhistory"], PartOf("alarms")),
     (&["buckets"], Listed("buckets")),
@@ -85,7 +84,7 @@ const KINDS: &[(&[&str], Fate)] = &[
         &["usage"],
         Mentioned("the usage of earlier quota periods, and of keys that have left a plan"),
     ),
-    (&["claims", "cluster", "connections", "encryption", "openday"], Local),
+    (&["claims", "cluster", "connections", "encryption", "format", "openday", "origins"], Local),
     (&["identity/deletedroles", "identity/root", "identity/signouts"], Local),
 ];
 

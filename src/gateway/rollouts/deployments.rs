@@ -122,7 +122,7 @@ fn rollouts(
 
 /// Whether a deployment's last use in a stage ended with a rollback: its rollout was rolled back, or
 /// the stage returned from it to a deployment that it had served earlier. Deriving this from the
-/// history also covers rollbacks by `UpdateStage` and by nodes of earlier releases.
+/// history also covers rollbacks by `UpdateStage`.
 fn was_rolled_back(stage: &Stage, rollouts: &StageRollouts, id: &DeploymentId) -> bool {
     if stage.deployment() == Some(id) {
         return false;

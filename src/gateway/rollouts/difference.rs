@@ -5,10 +5,11 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use serde::Serialize;
 use serde_json::{Map, Value};
 use turnpike_catalog::{Catalog, keys};
+use turnpike_model::closure::Closure;
 use turnpike_model::cost::COST_TAG;
 use turnpike_model::id::{ApiId, DeploymentId};
 use turnpike_model::key_sources::KEY_SOURCES_TAG;
-use turnpike_model::tags::{self, CORS_TAG, PREFLIGHTS_TAG, Tagged};
+use turnpike_model::tags::{CORS_TAG, PREFLIGHTS_TAG, Tagged};
 use turnpike_model::text::capitalized;
 use turnpike_model::transparent::{DEPENDENT_TAGS, TRANSPARENT_TAG};
 use turnpike_model::{http, rest};
@@ -60,7 +61,7 @@ pub fn parts_of_deployment(
 
 /// The parts of a REST API's deployment.
 pub fn parts_of_rest(snapshot: &rest::Snapshot) -> Parts {
-    let mut parts = Parts::from([("API".to_owned(), api_part(&snapshot.api))]);
+    let mut parts = Parts::from([("API".to_owned(), api_part(&snapshot.api, &snapshot.closures))]);
     for resource in &snapshot.resources {
         let methods = resource.methods.iter();
         parts.extend(
@@ -78,7 +79,7 @@ pub fn parts_of_rest(snapshot: &rest::Snapshot) -> Parts {
 
 /// The parts of a deployment of an API of V2. A route has its integration with it.
 pub fn parts_of_http(snapshot: &http::Snapshot) -> Parts {
-    let mut parts = Parts::from([("API".to_owned(), api_part(&snapshot.api))]);
+    let mut parts = Parts::from([("API".to_owned(), api_part(&snapshot.api, &snapshot.closures))]);
     let integrations: HashMap<_, _> =
         snapshot.integrations.iter().map(|found| (&found.integration.id, found)).collect();
     for route in &snapshot.routes {
@@ -108,7 +109,7 @@ fn named<'a, T: Serialize>(
 pub fn deployed_tags(api: &impl Tagged) -> rest::Strings {
     let named =
         [CORS_TAG, PREFLIGHTS_TAG, http::TRANSFER_MODE_TAG, KEY_SOURCES_TAG, TRANSPARENT_TAG];
-    let mut tags = tags::acting(api);
+    let mut tags = api.tags().clone();
     tags.retain(|key, _| {
         key.starts_with(COST_TAG) || named.iter().chain(&DEPENDENT_TAGS).any(|name| name == key)
     });
@@ -116,8 +117,13 @@ pub fn deployed_tags(api: &impl Tagged) -> rest::Strings {
 }
 
 /// An API's own settings, with the tags that take effect by a deployment.
-fn api_part(api: &(impl Serialize + Tagged)) -> Value {
+fn api_part(api: &(impl Serialize + Tagged), closures: &[Closure]) -> Value {
     let mut shown = part(api);
+    // Otherwise, tools would skip the deployment that opens the routes, because it changes nothing.
+    if !closures.is_empty() {
+        shown["closedRoutes"] =
+            closures.iter().flat_map(|it| &it.routes).map(String::as_str).collect();
+    }
     for (key, value) in deployed_tags(api) {
         shown[format!("tags.{key}")] = value.into();
     }
@@ -135,8 +141,7 @@ fn plain(value: Value) -> Value {
     match value {
         Value::Object(members) => {
             let kept = members.into_iter().filter(|(name, value)| {
-                !value.is_null()
-                    && !matches!(name.as_str(), "id" | "created" | "tags" | "active_tags")
+                !value.is_null() && !matches!(name.as_str(), "id" | "created" | "tags")
             });
             let shown = kept.map(|(name, value)| {
                 let is_map = USER_MAPS.iter().any(|suffix| name.ends_with(suffix));

@@ -5,7 +5,6 @@ use serde_json::{Map, Value};
 use crate::error::Error;
 use crate::plan::{Plan, PlanError};
 use crate::rollouts::Start;
-use turnpike_model::rest::behavior::BehaviorVersion;
 
 /// The read-only fields of a plan, each with the setting that must accompany it in a plan that is
 /// sent back.
@@ -17,13 +16,8 @@ const READ_ONLY: [(&str, &str); 4] = [
 ];
 
 /// Reads the document that begins a rollout: `deploymentId`, `stageVariableOverrides` and the
-/// plan's settings in camel case, such as `maxErrorRate`. The deployment's `behavior` selects the
-/// default criteria.
-pub fn read_start(
-    document: &Map<String, Value>,
-    by: String,
-    behavior: BehaviorVersion,
-) -> Result<Start, Error> {
+/// plan's settings in camel case, such as `maxErrorRate`.
+pub fn read_start(document: &Map<String, Value>, by: String) -> Result<Start, Error> {
     let mut start = Start { by, ..Start::default() };
     let mut settings = Vec::new();
     for (name, value) in document {
@@ -65,7 +59,7 @@ pub fn read_start(
         return Err(Error::Missing("deploymentId"));
     }
     let settings = settings.iter().map(|(name, value)| (name.as_str(), value.as_str()));
-    start.plan = Plan::for_version(settings, behavior)?;
+    start.plan = Plan::of(settings)?;
     Ok(start)
 }
 
@@ -104,11 +98,7 @@ mod tests {
     use super::*;
 
     fn read(document: Value) -> Result<Start, Error> {
-        read_start(
-            document.as_object().expect("an object"),
-            "somebody".to_owned(),
-            BehaviorVersion::NEWEST,
-        )
+        read_start(document.as_object().expect("an object"), "somebody".to_owned())
     }
 
     #[test]

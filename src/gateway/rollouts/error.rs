@@ -1,6 +1,5 @@
 //! Why a rollout can't be begun or changed.
 
-use turnpike_catalog::MissingFeature;
 use turnpike_model::id::DeploymentId;
 
 use crate::plan::PlanError;
@@ -14,9 +13,6 @@ pub enum Error {
     /// The API has no such deployment.
     #[error("the API has no deployment {0}")]
     NoDeployment(DeploymentId),
-    /// Some nodes run an earlier release.
-    #[error("upgrade all nodes first. {}", .0.reason())]
-    EarlierRelease(#[from] MissingFeature),
     /// The plan has a mirror step, and the API is a WebSocket API.
     #[error("WebSocket APIs can't be mirrored; remove the mirror setting")]
     MirrorOfWebSocket,

@@ -233,8 +233,7 @@ fn held_by(silent: &[NodeId]) -> Option<String> {
     let names: Vec<String> = silent.iter().map(ToString::to_string).collect();
     (!silent.is_empty()).then(|| {
         format!(
-            "no measurements for this step from node {}: the node is unreachable, is lagging, or \
-             runs an earlier release",
+            "no measurements for this step from node {}: the node is unreachable or lagging",
             names.join(", node ")
         )
     })

@@ -7,10 +7,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::mirror_settings;
 use crate::statistics::{Check, Criteria, Shifts, WIDE_TOLERANCE};
-use turnpike_catalog::Feature;
 use turnpike_model::duration;
 use turnpike_model::rest::Mirror;
-use turnpike_model::rest::behavior::{BehaviorVersion, Difference};
 
 /// Maximum number of steps.
 const MAX_STEPS: usize = 50;
@@ -118,19 +116,11 @@ impl Default for Plan {
 }
 
 impl Plan {
-    /// Reads a plan for a deployment of the newest behavior version.
+    /// Reads a plan from settings and their values. Absent settings have their defaults. A plan always
+    /// compares 5xx responses, and also the latency and 4xx responses: a lost route or a wrong
+    /// authorizer shows only in those.
     pub fn of<'a>(
         settings: impl IntoIterator<Item = (&'a str, &'a str)>,
-    ) -> Result<Self, PlanError> {
-        Self::for_version(settings, BehaviorVersion::NEWEST)
-    }
-
-    /// Reads a plan from settings and their values. Absent settings have their defaults. A plan
-    /// without a criterion compares 5xx responses. Newer versions always compare them, and also the
-    /// latency and 4xx responses: a lost route or a wrong authorizer shows only in those.
-    pub(crate) fn for_version<'a>(
-        settings: impl IntoIterator<Item = (&'a str, &'a str)>,
-        behavior: BehaviorVersion,
     ) -> Result<Self, PlanError> {
         let (mut plan, mut has_slowdown) = (Self::default(), false);
         for (name, value) in settings {
@@ -146,9 +136,6 @@ impl Plan {
         if *criteria == (Criteria { min_requests: criteria.min_requests, ..Criteria::default() }) {
             criteria.max_error_rate = Some(0.0);
         }
-        if !behavior.has(Difference::RolloutCriteria) {
-            return Ok(plan);
-        }
         if !has_slowdown && [criteria.p50, criteria.p90, criteria.p95, criteria.p99] == [None; 4] {
             plan.max_slowdown = Some(DEFAULT_SLOWDOWN);
         }
@@ -159,21 +146,11 @@ impl Plan {
 
     /// Reads the value of a stage's tag, `steps=1/5/25/50 hold=2m max-error-rate=+0.5`.
     pub fn of_tag(text: &str) -> Result<Self, PlanError> {
-        Self::of_tag_for(text, BehaviorVersion::NEWEST)
-    }
-
-    /// Reads the value of a stage's tag, for a deployment of a behavior version.
-    pub(crate) fn of_tag_for(text: &str, behavior: BehaviorVersion) -> Result<Self, PlanError> {
         let words = text.split_ascii_whitespace();
         let settings = words
             .map(|word| word.split_once('=').ok_or_else(|| PlanError::Word(word.to_owned())))
             .collect::<Result<Vec<_>, _>>()?;
-        // A leader of release 0.2.0 can't read `off`, and would serve the deployment unchecked.
-        if settings.contains(&(CLIENT_ERRORS, OFF)) {
-            let why = "off is not supported in a tag; use +100 to disable the comparison";
-            return Err(PlanError::Value { name: CLIENT_ERRORS.into(), value: OFF.into(), why });
-        }
-        Self::for_version(settings, behavior)
+        Self::of(settings)
     }
 
     /// The comparisons that are made for each route.
@@ -194,30 +171,6 @@ impl Plan {
             max_slowdown: self.max_slowdown.map(|it| it.max(DEFAULT_SLOWDOWN)),
             max_outcome_shift: self.max_outcome_shift.filter(|it| *it > WIDE_TOLERANCE),
             ..self.clone()
-        }
-    }
-
-    /// The newest feature without which a node could not carry out the plan.
-    pub(crate) fn newest_feature(&self) -> Feature {
-        let compares_values = self.mirror.as_ref().is_some_and(|mirror| mirror.compares_values);
-        if compares_values || self.max_outcome_shift.is_some() {
-            Feature::ROLLOUT_OUTCOMES
-        } else if self.mirror.is_some() {
-            Feature::MIRROR_STEPS
-        } else {
-            Feature::ROLLOUTS
-        }
-    }
-
-    /// The newest feature without which a node could not read a tag. A setting counts even if it
-    /// has its default value, because such a node rejects the setting's name.
-    pub fn newest_feature_of_tag(tag: &str) -> Option<Feature> {
-        let settings = tag.split_whitespace().filter_map(|word| word.split_once('='));
-        let has = |wanted: [&str; 2]| settings.clone().any(|(name, _)| wanted.contains(&name));
-        if has([SHIFT, "mirror-values"]) {
-            Some(Feature::ROLLOUT_OUTCOMES)
-        } else {
-            has([SLOWDOWN, "mirror"]).then_some(Feature::MIRROR_STEPS)
         }
     }
 
@@ -371,21 +324,6 @@ mod tests {
             let criteria = Plan::of(settings.iter().copied()).expect("a plan").criteria;
             let found = (criteria.max_error_rate, criteria.max_client_error_rate);
             assert_eq!(found, (server_errors, client_errors), "{settings:?}");
-        }
-    }
-
-    #[test]
-    fn the_first_behavior_version_adds_no_criterion_to_a_plan_that_has_one() {
-        for (tag, server_errors, client_errors, slowdown) in [
-            ("", Some(0.0), None, None),
-            ("max-error-rate=1", Some(1.0), None, None),
-            ("max-p99=0", None, None, None),
-            ("max-client-error-rate=5 max-slowdown=20", None, Some(5.0), Some(20.0)),
-        ] {
-            let Plan { criteria, max_slowdown, .. } =
-                Plan::of_tag_for(tag, BehaviorVersion::V0_2).expect("a plan");
-            let found = (criteria.max_error_rate, criteria.max_client_error_rate, max_slowdown);
-            assert_eq!(found, (server_errors, client_errors, slowdown), "{tag}");
         }
     }
 

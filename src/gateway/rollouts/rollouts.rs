@@ -248,9 +248,7 @@ impl Rollouts {
         if let Some(canary) = found.canary().filter(|_| found.waits_for_rollout()) {
             let warnings = self.warnings((api, stage), found, &canary.deployment).await?;
             let checked = (warnings, !warnings::is_websocket(self.catalog(), api)?);
-            let behavior = self.catalog().behavior_of(api, &canary.deployment)?;
-            if let Some(began) = turn::begin_by_tag(found, &rollouts, checked, behavior, self.now())
-            {
+            if let Some(began) = turn::begin_by_tag(found, &rollouts, checked, self.now()) {
                 self.commit((api, stage), &seen, began).await?;
                 return Ok(Some(Duration::ZERO));
             }

@@ -2,7 +2,6 @@
 
 use futures_util::future::BoxFuture;
 use serde_json::{Value, json};
-use turnpike_catalog::{Catalog, Feature};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
 use turnpike_model::rest::{ROLLOUT_TAG, Strings};
 use turnpike_model::tags::Tagged;
@@ -39,7 +38,6 @@ impl Rollouts {
     ) -> BoxFuture<'a, Result<Started, Error>> {
         Box::pin(async move {
             let Start { deployment, variables, plan, by, is_dry_run } = start;
-            self.catalog().require(plan.newest_feature()).await?;
             let (seen, deployment) = (self.look(api, stage)?, DeploymentId::new(deployment));
             let found = seen.stage.as_ref().ok_or(Error::NoStage)?;
             if !self.catalog().read(|documents| found.has(documents, api, &deployment)) {
@@ -100,8 +98,7 @@ impl Rollouts {
     }
 }
 
-/// Whether new deployments of a stage are rolled out step by step. Nodes of
-/// earlier releases would forget what is rolled out, so they have to be replaced first.
-pub fn rolls_out(catalog: &Catalog, stage: &impl Tagged) -> bool {
-    stage.tag(ROLLOUT_TAG).is_some() && catalog.check_feature(Feature::ROLLOUTS).is_ok()
+/// Whether new deployments of a stage are rolled out step by step.
+pub fn rolls_out(stage: &impl Tagged) -> bool {
+    stage.tag(ROLLOUT_TAG).is_some()
 }

@@ -5,7 +5,6 @@
 use std::time::Duration;
 
 use turnpike_model::id::DeploymentId;
-use turnpike_model::rest::behavior::BehaviorVersion;
 use turnpike_model::rest::{Canary, ROLLOUT_TAG, Strings, Trial};
 
 use crate::error::Error;
@@ -118,14 +117,11 @@ pub(crate) fn begin_by_tag(
     stage: &Stage,
     rollouts: &StageRollouts,
     (mut warnings, can_mirror): (Vec<Warning>, bool),
-    behavior: BehaviorVersion,
     now: u64,
 ) -> Option<Turn> {
     let canary = stage.canary().filter(|_| stage.waits_for_rollout())?;
-    let begun = stage
-        .tagged_plan()
-        .and_then(|text| Plan::of_tag_for(text, behavior).ok())
-        .and_then(|mut plan| {
+    let begun =
+        stage.tagged_plan().and_then(|text| Plan::of_tag(text).ok()).and_then(|mut plan| {
             if plan.mirror.take_if(|_| !can_mirror).is_some() {
                 let message =
                     "the mirror step was skipped: WebSocket APIs can't be mirrored".to_owned();
@@ -172,7 +168,7 @@ pub(crate) fn adapt(stage: &Stage, rollouts: &StageRollouts, now: u64) -> Option
         note(&mut rollout, action, format!("{reason} by another call"), None, now);
         rollout.is_to_be_told = is_promoted && rollout.plan.webhook.is_some();
         if is_running && !is_promoted {
-            // A node of an earlier release has replaced the base, and left the canary.
+            // The base was replaced, and the canary was left.
             change = Some(Change::RollBack);
         } else if let Some(canary) = stage.canary()
             && canary.trial.as_ref().is_some_and(|trial| trial.measurement != 0)

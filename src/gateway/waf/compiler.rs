@@ -37,9 +37,7 @@ pub(crate) struct Compiler<'c> {
     referenced: &'c Referenced,
     geo: &'c Arc<Geo>,
     /// The features that the current rule may use.
-    pub(crate) edition: Option<Edition>,
-    /// Whether the current rule's patterns have PCRE's syntax.
-    pub(crate) is_pcre: bool,
+    pub(crate) edition: Edition,
     /// The addresses that the current rule's geo matches look up.
     pub(crate) locators: Vec<Locator>,
     /// The rules of the current managed group whose overrides are unsupported, with their labels.
@@ -64,8 +62,7 @@ impl<'c> Compiler<'c> {
         Self {
             referenced,
             geo,
-            edition: None,
-            is_pcre: false,
+            edition: Edition { signatures: Version::LATEST, has_geo: geo.is_loaded() },
             locators: Vec::new(),
             skipped: Vec::new(),
             labels: Labels::default(),
@@ -162,8 +159,7 @@ impl<'c> Compiler<'c> {
             },
             "SizeConstraintStatement" => self.text(body, TextTest::size(body)?, 1),
             "RegexMatchStatement" => {
-                let pattern =
-                    self.has_patterns.then(|| Pattern::new(body, self.is_pcre)).transpose()?;
+                let pattern = self.has_patterns.then(|| Pattern::new(body)).transpose()?;
                 self.text(body, TextTest::Patterns(pattern.into_iter().collect()), 3)
             }
             "RegexPatternSetReferenceStatement" => {
@@ -176,9 +172,7 @@ impl<'c> Compiler<'c> {
             }
             "IPSetReferenceStatement" => Ok(self.addresses(body)?),
             "LabelMatchStatement" => self.label(body),
-            "GeoMatchStatement" if self.edition.is_some_and(|it| it.has_geo) => {
-                Ok(self.countries(body)?)
-            }
+            "GeoMatchStatement" if self.edition.has_geo => Ok(self.countries(body)?),
             "GeoMatchStatement" => Err(Problem::NeedsGeo(kind.to_owned())),
             "SqliMatchStatement" | "XssMatchStatement" => self.injection(kind, body),
             "ManagedRuleGroupStatement" if depth == 0 => {
@@ -217,7 +211,6 @@ impl<'c> Compiler<'c> {
     }
 
     fn injection(&mut self, kind: &str, statement: &Value) -> Result<Statement, Problem> {
-        let Some(edition) = self.edition else { return unsupported(kind) };
         let is_high = !statement["SensitivityLevel"].is_null()
             && one_of(statement, "SensitivityLevel", &[("LOW", false), ("HIGH", true)])?;
         let (cost, names): (_, &[_]) = match kind {
@@ -226,7 +219,7 @@ impl<'c> Compiler<'c> {
             _ => (20, &["sql"]),
         };
         let (field, steps) = self.field(statement, cost)?;
-        let version = Version::numbered(edition.signatures);
+        let version = Version::numbered(self.edition.signatures);
         let signatures = names.iter().map(|name| version.signature(name)).collect();
         let weight = 2 * (Values::EFFORT_PER_BYTE + EFFORT_PER_STEP * steps.count() as usize);
         Ok(Statement::Injection(Box::new(Injection { field, steps, signatures, weight })))

@@ -1,6 +1,7 @@
 //! Reads definitions in WAFv2's wire format, and describes their errors.
 
 use serde_json::Value;
+use turnpike_model::waf::{Edition, Resource};
 
 /// The reason for rejecting a definition.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -88,4 +89,16 @@ pub(crate) fn by_priority<'v>(list: &'v Value, what: &str) -> Result<Vec<&'v Val
         return invalid(format!("two {what} have priority {}; priorities must differ", pair[0].0));
     }
     Ok(keyed.into_iter().map(|(_, item)| item).collect())
+}
+
+/// The edition of a resource, which fixes the meaning of its rules and patterns.
+pub(crate) fn edition(resource: &Resource) -> Result<Edition, Invalid> {
+    let Resource { kind, name, .. } = resource;
+    resource.edition().map_or_else(
+        || invalid(format!(
+            "the {kind} {name} may now match other requests than when it was saved, because patterns \
+             follow PCRE and rules against attacks are enforced; review it, and update it"
+        )),
+        Ok,
+    )
 }

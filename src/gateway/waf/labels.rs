@@ -57,18 +57,18 @@ fn may_be_geo(key: &str) -> bool {
 }
 
 /// Rejects a label that no rule of this edition can add.
-fn check_available(key: &str, edition: Option<Edition>) -> Result<(), Problem> {
-    let has_group = |edition: Edition| {
+fn check_available(key: &str, edition: Edition) -> Result<(), Problem> {
+    let has_group = || {
         let mut groups = Version::numbered(edition.signatures).groups.values();
         groups.any(|it| key.starts_with(&it.namespace) || it.namespace.starts_with(key))
     };
     let is_geo = GEO.iter().any(|prefix| key.starts_with(prefix));
     if (is_geo && !key.contains(":geo:") && !GEO.contains(&key))
-        || (key.starts_with(MANAGED) && !edition.is_some_and(has_group))
+        || (key.starts_with(MANAGED) && !has_group())
     {
         return unsupported(format!("the label {key}, which only AWS adds"));
     }
-    if is_geo && !edition.is_some_and(|it| it.has_geo) {
+    if is_geo && !edition.has_geo {
         return Err(Problem::NeedsGeo(format!("the label {key} of a GeoMatchStatement")));
     }
     Ok(())
@@ -123,7 +123,7 @@ impl Labels {
     pub(crate) fn of_statement(
         &self,
         statement: &Value,
-        edition: Option<Edition>,
+        edition: Edition,
     ) -> Result<Selection, Problem> {
         let key = text(statement, "Key")?;
         let is_namespace = one_of(statement, "Scope", &[("LABEL", false), ("NAMESPACE", true)])?;
@@ -139,13 +139,9 @@ impl Labels {
     ///
     /// A match that depends on an unenforced rule is unsupported too. Otherwise, its negation
     /// would match every request.
-    pub(crate) fn matching(
-        &self,
-        key: &str,
-        edition: Option<Edition>,
-    ) -> Result<Selection, Problem> {
+    pub(crate) fn matching(&self, key: &str, edition: Edition) -> Result<Selection, Problem> {
         check_available(key, edition)?;
-        let is_geo = may_be_geo(key) && edition.is_some_and(|it| it.has_geo);
+        let is_geo = may_be_geo(key) && edition.has_geo;
         let other_source =
             |it: &Locator| if it.header.is_some() { "clientip:" } else { "forwardedip:" };
         let locators = self.locators.iter().map(|(_, locator)| locator);

@@ -14,13 +14,13 @@ use crate::statement::Statement;
 
 fn find(
     statement: &Value,
-    edition: Option<Edition>,
+    edition: Edition,
 ) -> Result<(&'static Version, &'static ManagedGroup), Problem> {
     let name = text(statement, "Name")?;
     let missing = || unsupported(format!("ManagedRuleGroupStatement {name}"));
-    let Some(edition) = edition.filter(|_| statement["VendorName"] == "AWS") else {
+    if statement["VendorName"] != "AWS" {
         return missing();
-    };
+    }
     let default = Version::numbered(edition.signatures);
     match statement["Version"].as_str().map_or(Some(default), Version::named) {
         Some(version) => {
@@ -82,7 +82,7 @@ pub fn managed_uses(resource: &Resource) -> Vec<ManagedUse<'_>> {
     let rules = resource.definition.get("Rules").map_or(&[][..], items).iter();
     let uses = rules.filter_map(|rule| {
         let statement = rule["Statement"].get("ManagedRuleGroupStatement")?;
-        let (version, group) = find(statement, resource.edition()).ok()?;
+        let (version, group) = find(statement, resource.edition()?).ok()?;
         let lists = ["RuleActionOverrides", "ExcludedRules"].map(|list| items(&statement[list]));
         let names = lists.into_iter().flatten().filter_map(|it| it["Name"].as_str());
         let unknown_overrides =

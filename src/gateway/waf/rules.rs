@@ -4,12 +4,11 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use serde_json::Value;
-use turnpike_model::waf::{Edition, Kind, Referenced, Resource};
+use turnpike_model::waf::{Kind, Referenced, Resource};
 
 use crate::action::Action;
-use crate::attacks::Version;
 use crate::compiler::Compiler;
-use crate::definition::{Invalid, Problem, by_priority, invalid, items, text};
+use crate::definition::{Invalid, Problem, by_priority, edition, invalid, items, text};
 use crate::geo::Geo;
 use crate::labels::Labels;
 use crate::managed;
@@ -43,8 +42,7 @@ impl<'c> Rules<'c> {
         has_patterns: bool,
     ) -> Result<Self, Invalid> {
         let (enforced, unenforced) = Default::default();
-        let [compiler, mut trial] = [(); 2].map(|()| Compiler::new(referenced, geo, has_patterns));
-        trial.edition = Some(Edition { signatures: Version::LATEST, has_geo: geo.is_loaded() });
+        let [compiler, trial] = [(); 2].map(|()| Compiler::new(referenced, geo, has_patterns));
         let mut rules = Self { compiler, trial, enforced, unenforced, root };
         for rule in sorted(root)? {
             let name = text(rule, "Name")?;
@@ -108,7 +106,7 @@ impl<'c> Rules<'c> {
         self.compiler.charge(labels.len() as u64 / 5)?;
         let identity = format!("{} {name}", self.root.id);
         let compile = |compiler: &mut Compiler<'_>| {
-            (compiler.is_pcre, compiler.locators) = (owner.edition().is_some(), Vec::new());
+            compiler.locators.clear();
             if let Some(reference) = reference_in(rule, owner, "ManagedRuleGroupStatement") {
                 return managed::compile(compiler, reference);
             }
@@ -123,7 +121,7 @@ impl<'c> Rules<'c> {
                 ..Rule::new(name.clone(), statement, action(rule, owner, reference)?, &configs)
             }])
         };
-        self.compiler.edition = owner.edition();
+        self.compiler.edition = edition(owner)?;
         let compiled = compile(&mut self.compiler);
         let needs_geo = matches!(compiled, Err(Problem::NeedsGeo(_)));
         match compiled {

@@ -347,7 +347,7 @@ impl Inner {
     async fn admit(&self, target: &Target) -> Result<ConcurrencyPermit, InvokeError> {
         let is_shared = || {
             let settings = self.catalog.read(|it| it.get(&keys::throttling())).ok().flatten();
-            settings.is_some_and(|it| it.value.scope == Some(ThrottleScope::Cluster))
+            settings.is_some_and(|it| it.value.scope == ThrottleScope::Cluster)
         };
         match target.reserved {
             Some(reserved) if is_shared() => self.reservations.admit(&target.name, reserved).await,

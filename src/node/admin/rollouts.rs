@@ -17,10 +17,8 @@ pub(super) async fn status(context: &Context) -> Result<Answer, Error> {
 pub(super) async fn start(context: &Context) -> Result<Answer, Error> {
     let (Context { shared, call, caller, .. }, (api, stage)) = (context, context.stage());
     let body = body(call)?;
-    let deployment = body.get("deploymentId").and_then(|id| id.as_str()).unwrap_or_default();
     shared.control.catalog.fresh().await?;
-    let behavior = shared.control.catalog.behavior_of(&api, &DeploymentId::new(deployment))?;
-    let start = read_start(&body, call.caller(), behavior).map_err(refused)?;
+    let start = read_start(&body, call.caller()).map_err(refused)?;
     turnpike_apigateway::apigateway::check_stage_variables(&start.variables)?;
     shared.control.authorize_stage_variables(caller, (&api, &stage), &start.variables).await?;
     let started = shared.rollouts.start(&api, &stage, start).await.map_err(refused)?;
@@ -108,10 +106,9 @@ pub(super) fn refused(error: turnpike_rollouts::Error) -> Error {
     use turnpike_rollouts::Error as Refused;
     match error {
         Refused::NoStage | Refused::NoDeployment(_) => Error::not_found(error.to_string()),
-        Refused::UnderWay
-        | Refused::OtherCanary(_)
-        | Refused::NoneUnderWay
-        | Refused::EarlierRelease(_) => Error::conflict(error.to_string()),
+        Refused::UnderWay | Refused::OtherCanary(_) | Refused::NoneUnderWay => {
+            Error::conflict(error.to_string())
+        }
         Refused::Catalog(error) => error.into(),
         Refused::Missing(_)
         | Refused::MirrorOfWebSocket

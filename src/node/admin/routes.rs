@@ -19,14 +19,14 @@ use crate::{
 };
 use Method::{Any, Delete, Get, Post, Put};
 use Route::{Public, Signed};
+use turnpike_apigateway::apigateway;
 use turnpike_apigateway::apigatewayv2::add_portal_stage;
 use turnpike_apigateway::conversion::conversion;
 use turnpike_apigateway::sales::{SellerCall, SellerOperation as Seller};
-use turnpike_apigateway::{apigateway, behavior};
 use turnpike_control::wire::{Answer, Error};
 use turnpike_lambda::lambda;
 use turnpike_lambda::lambda::supplied_layers;
-use turnpike_model::id::{ApiId, UsagePlanId};
+use turnpike_model::id::UsagePlanId;
 use turnpike_services::migration;
 use turnpike_services::wafv2;
 
@@ -206,10 +206,6 @@ pub(super) const ROUTES: &[Route] = &[
         Buffered(|it| Box::pin(rollouts::start(it)))),
     Signed(Post, "/_turnpike/rollouts/{api}/{stage}/{action}", DEPLOY,
         Buffered(|it| Box::pin(rollouts::change(it)))),
-    Signed(Get, "/_turnpike/behavior/{api}", DEPLOYMENTS,
-        Buffered(|it| behavior::show(&it.shared.control, ApiId::new(it.name("api"))))),
-    Signed(Put, "/_turnpike/behavior/{api}", DEPLOY,
-        Buffered(|it| behavior::change(&it.shared.control, ApiId::new(it.name("api")), &it.call.body))),
     Signed(Get, "/_turnpike/deployments/{api}", DEPLOYMENTS,
         Buffered(|it| Box::pin(deployments::compare(it)))),
     Signed(Get, "/_turnpike/deployments/{api}/{stage}", DEPLOYMENTS,

@@ -101,9 +101,7 @@ impl Holder {
             } else if live {
                 match self.cluster.send(node, asked, if reads { READING } else { ANSWER }).await {
                     Ok(why) => why,
-                    Err(SendError::Failed(_)) => {
-                        Some("still starting, or running an earlier release".to_owned())
-                    }
+                    Err(SendError::Failed(_)) => Some("still starting".to_owned()),
                     Err(error) => Some(error.to_string()),
                 }
             } else {

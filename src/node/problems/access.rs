@@ -55,12 +55,14 @@ impl Topic {
 
     fn of(kind: ProblemKind) -> Self {
         match kind {
-            ProblemKind::FailingStage | ProblemKind::MissingCost => Self::Stages,
+            ProblemKind::ClosedRoutes | ProblemKind::FailingStage | ProblemKind::MissingCost => {
+                Self::Stages
+            }
             ProblemKind::UnhealthyTarget => Self::Targets,
             ProblemKind::DomainCertificate => Self::DomainNames,
             ProblemKind::ClientCertificate => Self::ClientCertificates,
             ProblemKind::HeldRollout => Self::Rollouts,
-            ProblemKind::UnenforcedRule => Self::WebAcls,
+            ProblemKind::InvalidWebAcl | ProblemKind::UnenforcedRule => Self::WebAcls,
             ProblemKind::IgnoredSetting => Self::Settings,
             ProblemKind::NoMajority
             | ProblemKind::CommitsStalled
@@ -134,7 +136,7 @@ impl<'a> Viewer<'a> {
         let is_open = !self.restricted.contains(&Topic::of(problem.kind));
         let mut shown = problem.clone();
         let is_visible = match problem.kind {
-            ProblemKind::FailingStage | ProblemKind::MissingCost => {
+            ProblemKind::ClosedRoutes | ProblemKind::FailingStage | ProblemKind::MissingCost => {
                 let reads_failures = self.may("GetRequestTrace", "/failures", place);
                 shown.detail.take_if(|_| !reads_failures);
                 shown.change.take_if(|_| !self.may("GetDeployments", "/deployments", place));

@@ -7,6 +7,7 @@
 
 mod access;
 mod changes;
+mod of_closures;
 mod of_members;
 mod of_node;
 mod of_settings;
@@ -227,6 +228,7 @@ impl Problems {
         let sources = &self.watch.sources;
         problems.extend(self.watch.of_members());
         problems.extend(of_stages::held_rollouts(&sources.figures));
+        problems.extend(of_closures::find(&sources.figures));
         let mut survey = self.survey.lock();
         if survey.is_due(Duration::ZERO, REUSE_FOR_LISTS) {
             survey.repeat(sources);
@@ -252,9 +254,7 @@ impl ProblemList {
     pub(super) fn response(&self, viewer: &Viewer<'_>, problems: &[Problem], now: i64) -> Value {
         let mut gaps = Vec::new();
         for node in &self.silent {
-            gaps.push(format!(
-                "node {node} did not report its problems; it may run an earlier release"
-            ));
+            gaps.push(format!("node {node} did not report its problems"));
         }
         if !viewer.restricted.is_empty() {
             let topics = viewer.restricted.iter().map(|topic| topic.as_str());

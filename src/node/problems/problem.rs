@@ -14,6 +14,8 @@ const MAX_GAP: i64 = 10;
 pub(crate) enum ProblemKind {
     NoMajority,
     CommitsStalled,
+    ClosedRoutes,
+    InvalidWebAcl,
     FailingStage,
     UnhealthyTarget,
     MemberDown,

@@ -56,9 +56,7 @@ pub struct WebhookChange {
 impl Sales {
     /// The edit that gives a new portal its settings: only invited customers can sign in.
     pub fn new_shop(portal: &str) -> Edit {
-        let settings =
-            Settings { open_sign_up: false, admits_user_pool: true, ..Settings::default() };
-        Edit::new().put(&keys::shop(portal), &Shop { settings, offers: Vec::new() })
+        Edit::new().put(&keys::shop(portal), &Shop::default())
     }
 
     /// Returns a portal's settings, or the defaults.

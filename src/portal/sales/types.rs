@@ -18,6 +18,7 @@ pub struct Settings {
     pub open_sign_up: bool,
     /// Whether the users of the portal's user pool need no invitation, although sign-up is closed.
     /// That holds until the seller decides, because AWS's operations have no invitations.
+    #[serde(default)]
     pub admits_user_pool: bool,
     /// Number of seconds for which the old key of a roll continues to work.
     pub grace_period: u32,
@@ -25,14 +26,14 @@ pub struct Settings {
     pub webhook: Option<Webhook>,
 }
 
-/// The settings of a portal that has none stored. New portals store their own.
+/// Only invited customers and the users of a user pool can sign in.
 impl Default for Settings {
     fn default() -> Self {
         Self {
             provider: None,
             provider_generation: 0,
-            open_sign_up: true,
-            admits_user_pool: false,
+            open_sign_up: false,
+            admits_user_pool: true,
             grace_period: 86_400,
             webhook: None,
         }

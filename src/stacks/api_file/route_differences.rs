@@ -14,7 +14,6 @@ use crate::wanted::WantedApi;
 use turnpike_apigateway::openapi::extensions::CORS;
 use turnpike_model::json::{items, members, text};
 use turnpike_model::rest::Strings;
-use turnpike_model::tags::ActiveTags;
 use turnpike_model::transparent::CREDENTIAL_TAG;
 use turnpike_rollouts::difference::{Parts, deployed_tags, differences};
 
@@ -49,9 +48,7 @@ pub(crate) struct DeployedSettings {
 
 impl DeployedSettings {
     pub(crate) fn of_file(api: &WantedApi) -> Self {
-        let mut active = ActiveTags::default();
-        api.api_tags.keys().for_each(|name| active.insert(name));
-        let tags = deployed_tags(&(&api.api_tags, &active));
+        let tags = deployed_tags(&api.api_tags);
         Self {
             routes: api.routes.clone(),
             usual: Some(api.usual.clone()),

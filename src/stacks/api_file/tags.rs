@@ -14,7 +14,7 @@ use turnpike_model::http::{Cors, ResponseCache};
 use turnpike_model::json::without_nulls;
 use turnpike_model::key_sources::KEY_SOURCES_TAG;
 use turnpike_model::rest::{COUNTS_TAG, Measure, Sticky, Strings};
-use turnpike_model::tags::{PREFER_SERVING, PREFLIGHTS_OPEN, PREFLIGHTS_TAG, Tag};
+use turnpike_model::tags::{PREFER_SERVING, PREFLIGHTS_OPEN, PREFLIGHTS_TAG};
 use turnpike_model::transparent::{
     BACKEND_HOST_TAG, CREDENTIAL_TAG, MAX_REQUEST_TAG, MAX_TIMEOUT_SECONDS, TIMEOUT_TAG,
     TRANSPARENT_TAG, is_credential_header,
@@ -78,8 +78,7 @@ pub(crate) fn describe(key: &str, value: &str) -> (String, String) {
     if let Some(route) = key.strip_prefix(COST_TAG) {
         return (format!("routes.{route}.cost"), value.to_owned());
     }
-    let name = Tag::named(key).map_or(key, |tag| tag.name);
-    match SETTINGS.iter().find(|(tag, ..)| *tag == name) {
+    match SETTINGS.iter().find(|(tag, ..)| *tag == key) {
         Some((_, setting, unit)) => ((*setting).to_owned(), format!("{value}{unit}")),
         None => (format!("tag {key}"), value.to_owned()),
     }

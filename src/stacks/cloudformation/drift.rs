@@ -14,7 +14,6 @@ use crate::template::{MASK, Secrets, items, members, scalar, text};
 use turnpike_control::system_tags;
 use turnpike_control::wire::{Error, if_found};
 use turnpike_model::json::children;
-use turnpike_model::rest::behavior::BEHAVIOR_TAG;
 use turnpike_model::tags::Tag;
 use turnpike_model::work;
 use turnpike_observe::clock::rfc3339_millis;
@@ -96,8 +95,8 @@ impl Comparison {
     fn add_properties(&mut self, current: &Instance, mut found: Value) {
         let exact: BTreeSet<_> = items(&current.policies[EXACT]).iter().map(text).collect();
         let declared_tags = tags::of(&current.properties);
-        // Even exact tags may have other people's labels, and the version that an upgrade has set.
-        let is_setting = |key: &str| Tag::named(key).is_some() && key != BEHAVIOR_TAG;
+        // Even exact tags may have other people's labels.
+        let is_setting = |key: &str| Tag::named(key).is_some();
         let is_meant = |key: &str| match exact.contains("Tags") {
             true => declared_tags.contains_key(key) || is_setting(key),
             false => !key.starts_with(system_tags::PREFIX),

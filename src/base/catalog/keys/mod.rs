@@ -72,7 +72,7 @@
 //! | `migrations/{source}/records/{name}` | the record of a resource that `turnpike migrate` has copied |
 //! | `migrations/{source}/usage/{plan}/{key}/{month}` | the part of a key's usage that was imported |
 //! | `openday` | the current quota day |
-//! | `origins` | the behavior versions of the APIs that releases before 0.4.0 created |
+//! | `format`, `origins` | how far the [migrations](crate::migrations) are stored; what they know of old APIs |
 //! | `throttling` | the scope of throttles, and the account's limit |
 //! | `restapis/{api}/flushes/{stage}` | number of flushes of the stage's caches |
 //! | `restapis/{api}/mappings/{name}:{base path}` | a copy of the domain name's mapping, indexed by the API |
@@ -211,9 +211,9 @@ pub use usage::*;
 pub use waf::*;
 
 use super::Sealed;
+use super::migrations::{Origins, Progress};
 use key::{keys, named, part};
 use turnpike_model::id::{ClientCertificateId, VpcLinkId};
-use turnpike_model::rest::behavior::Origins;
 use turnpike_model::rest::{Account, ClientCertificate, VpcLink};
 
 keys! {
@@ -221,7 +221,9 @@ keys! {
     root_credentials() -> Key<Sealed> = "identity/root";
     /// The account's settings.
     account() -> Key<Account> = "account";
-    /// The behavior versions of the APIs that releases before 0.4.0 created.
+    /// How far the migrations are stored.
+    migration_progress() -> Key<Progress> = "format";
+    /// What the migrations know of old APIs.
     origins() -> Key<Origins> = "origins";
     /// All client certificates.
     client_certificates() -> Prefix<ClientCertificate> = "clientcertificates/";

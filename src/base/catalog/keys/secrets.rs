@@ -65,14 +65,15 @@ pub(crate) fn has_secret(key: &str) -> bool {
 
 /// Whether a document belongs to the cluster itself rather than to its users. Such documents are
 /// not restored into another cluster: it has root credentials and keys of its own, and must not
-/// repeat the events that were queued when the backup was made. The throttle settings exist in
-/// every new cluster, so the node copies them separately.
+/// repeat the events that were queued when the backup was made. The throttle settings and the state of
+/// the migrations exist in every new cluster, so the node copies them separately.
 pub fn is_own(key: &str) -> bool {
     key == root_credentials().as_str()
         || key == current_data_key().as_str()
         || key == audit_signer().as_str()
         || key == super::throttling().as_str()
         || key == super::origins().as_str()
+        || key == super::migration_progress().as_str()
         || key.starts_with(INVOCATIONS)
         || super::is_usage_permission(key)
 }

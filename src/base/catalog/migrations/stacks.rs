@@ -12,9 +12,9 @@
 
 use serde_json::{Value, json};
 use turnpike_model::json::{children, items, items_mut, members, scalar, text};
-use turnpike_model::tags::{PREFER_SERVING, Tag, TagHolder};
+use turnpike_model::tags::{PREFER_SERVING, TagHolder};
 
-use super::tags::{BEHAVIOR_TAG, renamed};
+use super::tags::{BEHAVIOR_TAG, successor};
 
 /// The member with the value of a tag in an OpenAPI document, where SAM puts an HTTP API's tags.
 const OPENAPI_VALUE: &str = "x-amazon-apigateway-tag-value";
@@ -72,12 +72,12 @@ pub fn check_stack_tags(kind: &str, properties: &Value) -> Result<(), String> {
 }
 
 /// Whether [`convert`] may change the opened content of the sealed document at this key.
-pub(super) fn is_convertible(key: &str) -> bool {
+fn is_convertible(key: &str) -> bool {
     StackPart::of(key).is_some()
 }
 
 /// Converts an opened document by itself. All properties without recorded secrets become secret.
-pub(super) fn convert(key: &str, document: &mut Value) {
+fn convert(key: &str, document: &mut Value) {
     match StackPart::of(key) {
         Some(StackPart::Resource) => {
             assume_secrets(document, true);
@@ -282,12 +282,12 @@ impl StackTags {
         let fate = if self.has_behavior && key == BEHAVIOR_TAG {
             TagFate::Removed
         } else {
-            let name = self.holders.iter().find_map(|holder| renamed(*holder, key))?;
+            let tag = self.holders.iter().find_map(|holder| successor(*holder, key))?;
             let is_valid = match scalar(value).filter(|it| !it.contains("{{resolve:")) {
-                Some(value) => Tag::named(name)?.accepts(&value),
+                Some(value) => tag.accepts(&value),
                 None => !self.labels.contains(&key),
             };
-            is_valid.then_some(TagFate::Renamed(name))?
+            is_valid.then_some(TagFate::Renamed(tag.name))?
         };
         self.changes.push((key.to_owned(), fate));
         Some(fate)

@@ -1,5 +1,5 @@
 //! Decides whether the requests of one method could get around the checks of another
-//! (docs/security.md#ambiguous-requests). The data plane and the upgrade check share this decision.
+//! (docs/security.md#ambiguous-requests).
 
 mod handler;
 
@@ -144,43 +144,6 @@ impl MethodGuard {
         let path = if self.path == http::DEFAULT { "{default+}" } else { &self.path };
         path.split('/').filter(|part| !part.is_empty()).map(PathPart::parse)
     }
-
-    /// Whether an ordinary request for this method can have a reading that selects `other`.
-    fn overlaps(&self, other: &Self) -> bool {
-        let shares_verb = match (self.verb, other.verb) {
-            (Verb::Any, Verb::Get) if self.path == other.path => return true,
-            (Verb::Any, _) | (_, Verb::Any) => true,
-            (Verb::Head, Verb::Get) => self.leaves_head_to(other),
-            (own, others) => own == others,
-        };
-        if !shares_verb || self.path == other.path {
-            return false;
-        }
-        for parts in self.parts().zip(other.parts()) {
-            match parts {
-                (PathPart::Literal(own), PathPart::Literal(others)) => {
-                    if !own.eq_ignore_ascii_case(others) {
-                        return false;
-                    }
-                }
-                // This method has precedence, unless an escaped slash adds a segment.
-                (PathPart::Literal(_), _) => {
-                    return self.parts().any(|it| matches!(it, PathPart::Variable(_)));
-                }
-                _ => return true,
-            }
-        }
-        false
-    }
-}
-
-/// The names of a method whose ordinary requests can be rejected as ambiguous, and of the better
-/// protected method that causes this.
-pub fn ambiguous_pair(guards: &[MethodGuard]) -> Option<[String; 2]> {
-    guards.iter().filter(|it| it.is_protected()).find_map(|protected| {
-        let weaker = guards.iter().find(|it| it.bypasses(protected) && it.overlaps(protected))?;
-        Some([weaker.name(), protected.name()])
-    })
 }
 
 fn is_greedy(path: &str) -> bool {

@@ -255,7 +255,7 @@ impl Parser {
             let number = self.groups;
             return Ok(Node::Group(number, Box::new(self.inside()?)));
         }
-        // `(?P<name>…)`, which earlier releases accepted in `patternProperties`.
+        // `(?P<name>…)`, as schemas from Python have it.
         self.at += usize::from(self.flags.ecma && self.follows(0, 'P') && self.follows(1, '<'));
         let around = |ahead, holds, node| Node::Around { ahead, holds, node: Box::new(node) };
         match self.take() {

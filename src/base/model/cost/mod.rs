@@ -5,9 +5,9 @@ mod path;
 use std::collections::BTreeMap;
 use std::fmt;
 
-use crate::active_tags::Tagged;
 use crate::http::RouteKey;
 use crate::rest::{PathPart, Verb};
+use crate::tagged::Tagged;
 use crate::text::is_alphanumeric_or;
 pub use path::{CostPath, CostStep};
 
@@ -158,7 +158,7 @@ impl fmt::Display for Cost {
 pub struct Costs(BTreeMap<String, (String, Cost)>);
 
 impl Costs {
-    /// Reads the active cost tags.
+    /// Reads the cost tags.
     pub fn of(api: &impl Tagged) -> Self {
         let entries = cost_tags(api).filter_map(|(name, value)| {
             let (verb, path) = RouteKey::parse(name.strip_prefix(COST_TAG)?)?.as_method();
@@ -189,10 +189,9 @@ impl Costs {
     }
 }
 
-/// The names and values of an API's active cost tags.
+/// The names and values of an API's cost tags.
 pub fn cost_tags(api: &impl Tagged) -> impl Iterator<Item = (&str, &str)> {
-    let (tags, active) = api.stored_tags();
-    let own = tags.iter().filter(|(name, _)| name.starts_with(COST_TAG) && active.contains(name));
+    let own = api.tags().iter().filter(|(name, _)| name.starts_with(COST_TAG));
     own.map(|(name, value)| (name.as_str(), value.as_str()))
 }
 
@@ -209,7 +208,6 @@ fn shape(verb: Verb, path: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::active_tags::ActiveTags;
     use crate::rest::Strings;
 
     #[test]
@@ -252,14 +250,12 @@ mod tests {
     }
 
     #[test]
-    fn an_active_tag_belongs_to_the_route_of_its_shape() {
-        let (mut tags, mut active) = (Strings::new(), ActiveTags::default());
+    fn a_tag_belongs_to_the_route_of_its_shape() {
+        let mut tags = Strings::new();
         for (route, cost) in [("GET /a/{id}", "2"), ("ANY /{rest+}", "3"), ("$default", "4")] {
             tags.insert(format!("{COST_TAG}{route}"), cost.to_owned());
-            active.insert(&format!("{COST_TAG}{route}"));
         }
-        tags.insert(format!("{COST_TAG}GET /dormant"), "5".to_owned());
-        let costs = Costs::of(&(&tags, &active));
+        let costs = Costs::of(&tags);
         for (verb, path, expected) in [
             (Verb::Get, "/a/{name}", Some(2)),
             (Verb::Post, "/a/{id}", None),

@@ -3,10 +3,9 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Cors, Integration};
-use crate::active_tags::{ActiveTags, tagged};
 use crate::id::{ApiId, is_url_id};
-use crate::rest::behavior::BehaviorVersion;
 use crate::rest::{IpAddressType, Strings, TransferMode, spelled};
+use crate::tagged::tagged;
 
 /// The tag of an HTTP API that sets the default transfer mode of its `HTTP_PROXY` integrations.
 /// AWS's clients can set a tag, but do not know an integration's own member.
@@ -39,28 +38,17 @@ pub struct Api {
     pub ip_address_type: IpAddressType,
     /// Tags.
     pub tags: Strings,
-    /// The newer names among the tags that act.
-    #[serde(default, skip_serializing_if = "ActiveTags::is_empty")]
-    pub active_tags: ActiveTags,
     /// The region that it was created in; absent if it follows the cluster's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub region: Option<String>,
     /// The CORS configuration of an HTTP API.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cors: Option<Cors>,
-    /// Its behavior version. Absent if a release before 0.4.0 wrote the document last.
-    #[serde(flatten, with = "crate::rest::behavior::stored")]
-    pub behavior: Option<BehaviorVersion>,
 }
 
 tagged!(Api);
 
 impl Api {
-    /// Its behavior version; `origin` is the version of an API that states none.
-    pub fn behavior_or(&self, origin: BehaviorVersion) -> BehaviorVersion {
-        BehaviorVersion::stated(self.behavior, &self.tags).unwrap_or(origin)
-    }
-
     /// The transfer mode of an HTTP API's integration, if it or the API's tag has one.
     pub fn transfer_mode_of(&self, integration: &Integration) -> Option<TransferMode> {
         let of_tag = || TransferMode::parse(self.tags.get(TRANSFER_MODE_TAG)?);

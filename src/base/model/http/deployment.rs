@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Api, Authorizer, Integration, IntegrationResponse, Model, Route, RouteResponse};
+use crate::closure::Closure;
 use crate::id::DeploymentId;
 
 /// The metadata of a deployment; its contents are a [`Snapshot`].
@@ -31,6 +32,9 @@ pub struct Snapshot {
     pub authorizers: Vec<Authorizer>,
     /// Its models.
     pub models: Vec<Model>,
+    /// The routes that reject requests. A new deployment has none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub closures: Vec<Closure>,
 }
 
 /// A route in a snapshot.

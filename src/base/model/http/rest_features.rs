@@ -3,9 +3,9 @@
 use crate::rest::{Strings, spelled};
 
 /// The tag of an HTTP API that names its [`RestFeature`]s, with spaces between them.
-pub const FEATURES_TAG: &str = "rest-features";
+pub const FEATURES_TAG: &str = "turnpike:rest-features";
 /// The tag of an HTTP API's stage that gives it a [`ResponseCache`].
-pub const CACHE_TAG: &str = "response-cache";
+pub const CACHE_TAG: &str = "turnpike:response-cache";
 /// Maximum time for which a response is cached, in seconds, as in REST APIs.
 const MAX_TTL: u32 = 3600;
 /// Maximum size of a cache in gigabytes, as in REST APIs.

@@ -39,6 +39,7 @@ impl Snapshot {
             schema: Some(model.schema.clone()),
         });
         rest::Snapshot {
+            closures: Vec::new(),
             api: settings(&self.api),
             resources: resources.collect(),
             models: models.collect(),
@@ -100,9 +101,7 @@ fn settings(api: &Api) -> rest::RestApi {
         endpoint_access_mode: None,
         disable_execute_api_endpoint: api.disable_execute_api_endpoint,
         tags: api.tags.clone(),
-        active_tags: api.active_tags.clone(),
         region: api.region.clone(),
-        behavior: api.behavior,
         root: ResourceId::new("/"),
     }
 }

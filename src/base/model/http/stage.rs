@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::{CACHE_TAG, ResponseCache};
-use crate::active_tags::{ActiveTags, Tagged, tagged};
 use crate::id::{DeploymentId, StageName};
 use crate::rest::{AccessLog, Canary, History, Served, Strings, spelled};
+use crate::tagged::{Tagged, tagged};
 
 /// A stage of an API of V2.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -41,9 +41,6 @@ pub struct Stage {
     pub client_certificate_id: Option<String>,
     /// Tags.
     pub tags: Strings,
-    /// The newer names among the tags that act.
-    #[serde(default, skip_serializing_if = "ActiveTags::is_empty")]
-    pub active_tags: ActiveTags,
     /// What it has served.
     #[serde(default, skip_serializing_if = "History::is_empty")]
     pub history: History,

@@ -2,10 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::behavior::BehaviorVersion;
 use super::{Strings, spelled};
-use crate::active_tags::{ActiveTags, tagged};
 use crate::id::{ApiId, ResourceId};
+use crate::tagged::tagged;
 
 /// A REST API.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -40,27 +39,14 @@ pub struct RestApi {
     pub disable_execute_api_endpoint: bool,
     /// Tags.
     pub tags: Strings,
-    /// The newer names among the tags that act.
-    #[serde(default, skip_serializing_if = "ActiveTags::is_empty")]
-    pub active_tags: ActiveTags,
     /// The region that it was created in; absent if it follows the cluster's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub region: Option<String>,
-    /// Its behavior version. Absent if a release before 0.4.0 wrote the document last.
-    #[serde(flatten, with = "crate::rest::behavior::stored")]
-    pub behavior: Option<BehaviorVersion>,
     /// The resource `/`.
     pub root: ResourceId,
 }
 
 tagged!(RestApi);
-
-impl RestApi {
-    /// Its behavior version; `origin` is the version of an API that states none.
-    pub fn behavior_or(&self, origin: BehaviorVersion) -> BehaviorVersion {
-        BehaviorVersion::stated(self.behavior, &self.tags).unwrap_or(origin)
-    }
-}
 
 /// The endpoint of an API.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

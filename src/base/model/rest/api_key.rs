@@ -7,8 +7,8 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use super::Strings;
-use crate::active_tags::{ActiveTags, Tagged, tagged};
 use crate::id::{ApiKeyId, UsagePlanId};
+use crate::tagged::{Tagged, tagged};
 
 /// The tag of an API key with the time at which the key stops working.
 pub const EXPIRES_TAG: &str = "turnpike:expires";
@@ -48,9 +48,6 @@ pub struct ApiKey {
     /// Tags.
     #[serde(default, skip_serializing_if = "Strings::is_empty")]
     pub tags: Strings,
-    /// The newer names among the tags that act.
-    #[serde(default, skip_serializing_if = "ActiveTags::is_empty")]
-    pub active_tags: ActiveTags,
     /// The time of the last rotation, in seconds since 1970.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rotated: Option<i64>,
@@ -96,7 +93,6 @@ impl ApiKey {
             stage_keys: Vec::new(),
             labels: Vec::new(),
             tags: Strings::new(),
-            active_tags: ActiveTags::default(),
             rotated: None,
             former_values: Vec::new(),
             plans: Vec::new(),

@@ -7,7 +7,7 @@ use crate::id::{ApiId, StageName};
 /// A base path mapping.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct BasePathMapping {
-    /// The ID in V2. Mappings created by earlier releases have none.
+    /// The ID in V2, if one was assigned.
     pub id: Option<String>,
     /// The domain name that it belongs to, with a private one's id behind `+`.
     pub domain: String,

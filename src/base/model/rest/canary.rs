@@ -71,7 +71,7 @@ impl Default for Mirror {
 
 /// Name of the tag of a stage whose new deployments are rolled out step by step; its value is the
 /// plan.
-pub const ROLLOUT_TAG: &str = "canary-rollout";
+pub const ROLLOUT_TAG: &str = "turnpike:canary-rollout";
 
 /// What a stage serves: its own deployment, the canary if there is one, and the stage variables.
 #[derive(Clone, Debug, PartialEq)]

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Authorizer, GatewayResponse, Method, Model, RequestValidator, RestApi};
+use crate::closure::Closure;
 use crate::id::{DeploymentId, ResourceId};
 
 /// The metadata of a deployment; its contents are a [`Snapshot`].
@@ -34,6 +35,9 @@ pub struct Snapshot {
     /// The gateway responses that it customizes.
     #[serde(default)]
     pub gateway_responses: Vec<GatewayResponse>,
+    /// The routes that reject requests. A new deployment has none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub closures: Vec<Closure>,
 }
 
 /// A resource in a snapshot, with its full path.

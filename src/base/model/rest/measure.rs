@@ -1,7 +1,7 @@
 //! The choice between requests and units for a usage plan (docs/units.md).
 
 use super::spelled;
-use crate::active_tags::Tagged;
+use crate::tagged::Tagged;
 
 /// The tag of a usage plan that names its [`Measure`].
 pub const COUNTS_TAG: &str = "turnpike:counts";

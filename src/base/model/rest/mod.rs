@@ -6,7 +6,6 @@ mod api;
 mod api_key;
 mod authorizer;
 mod base_path_mapping;
-pub mod behavior;
 mod canary;
 mod client_certificate;
 mod deployment;

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::{Canary, History, Served, Strings, spelled};
-use crate::active_tags::{ActiveTags, tagged};
 use crate::id::{DeploymentId, StageName};
+use crate::tagged::tagged;
 
 /// A stage.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -41,9 +41,6 @@ pub struct Stage {
     pub tracing_enabled: bool,
     /// Tags.
     pub tags: Strings,
-    /// The newer names among the tags that act.
-    #[serde(default, skip_serializing_if = "ActiveTags::is_empty")]
-    pub active_tags: ActiveTags,
     /// What it has served.
     #[serde(default, skip_serializing_if = "History::is_empty")]
     pub history: History,

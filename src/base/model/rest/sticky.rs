@@ -4,7 +4,7 @@ use crate::text::is_token;
 
 /// Name of a stage's tag that says by what callers are kept on one side of a canary. Without it
 /// each request is drawn by itself, as AWS does it.
-pub const STICKY_TAG: &str = "canary-sticky";
+pub const STICKY_TAG: &str = "turnpike:canary-sticky";
 
 /// The value of a request that decides on which side of a canary it is served.
 #[derive(Clone, Debug, PartialEq, Eq)]

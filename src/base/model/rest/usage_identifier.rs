@@ -7,10 +7,10 @@
 use super::Strings;
 
 /// The stage tag that names the claims of a [`UsageIdentifier`].
-pub const USAGE_IDENTIFIER_TAG: &str = "usage-identifier";
+pub const USAGE_IDENTIFIER_TAG: &str = "turnpike:usage-identifier";
 /// The tag of a usage plan that enrolls new token holders. Its value is the number of keys at which
 /// enrollment stops.
-pub const TOKEN_HOLDERS_TAG: &str = "token-holders";
+pub const TOKEN_HOLDERS_TAG: &str = "turnpike:token-holders";
 /// The start of a holder's key value. Ordinary values cannot contain its space, and every holder's
 /// value reaches the minimum length that clients check.
 const PREFIX: &str = "usage-identifier ";

@@ -6,11 +6,11 @@ use serde::{Deserialize, Serialize};
 
 use super::Measure;
 use super::{Strings, spelled};
-use crate::active_tags::{ActiveTags, Tagged, tagged};
 use crate::id::{ApiId, ApiKeyId, StageName, UsagePlanId};
+use crate::tagged::{Tagged, tagged};
 
 /// The tag of a usage plan that adds `RateLimit` headers to responses: `on` or `off`.
-pub const RATE_LIMIT_HEADERS_TAG: &str = "rate-limit-headers";
+pub const RATE_LIMIT_HEADERS_TAG: &str = "turnpike:rate-limit-headers";
 
 /// A usage plan. Its keys are documents of their own, because there may be very many.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -39,9 +39,6 @@ pub struct UsagePlan {
     /// Tags.
     #[serde(default, skip_serializing_if = "Strings::is_empty")]
     pub tags: Strings,
-    /// The newer names among the tags that act.
-    #[serde(default, skip_serializing_if = "ActiveTags::is_empty")]
-    pub active_tags: ActiveTags,
 }
 
 tagged!(UsagePlan);

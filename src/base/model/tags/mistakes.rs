@@ -1,6 +1,6 @@
 //! Finds the tags that were probably meant as settings, but have no effect.
 
-use super::{ActiveTags, PREFIX, TAGS, Tag, TagHolder, TagValues};
+use super::{PREFIX, TAGS, Tag, TagHolder, TagValues};
 use crate::cost::COST_TAG;
 use crate::http::RouteKey;
 use crate::rest::Strings;
@@ -20,21 +20,17 @@ pub struct TagMistake {
 }
 
 /// Lists the mistakes among the tags of a resource.
-pub fn mistakes(holder: TagHolder, tags: &Strings, active: &ActiveTags) -> Vec<TagMistake> {
+pub fn mistakes(holder: TagHolder, tags: &Strings) -> Vec<TagMistake> {
     let mut found = Vec::new();
     for (key, value) in tags {
-        let (mut misplaced, is_plain_word) = (None, !key.contains([':', '-', '_']));
+        let mut misplaced = None;
         let (cause, remedy) = match Tag::named(key) {
             Some(tag) if tag.values == TagValues::Mark => continue,
-            // Other tools use words such as `availability` for their own tags.
-            Some(tag) if !tag.holders.contains(&holder) && is_plain_word && !tag.accepts(value) => {
-                continue;
-            }
             Some(tag) if !tag.holders.contains(&holder) => {
                 misplaced = Some(tag);
                 (format!("it is a setting of {}", tag.holders_in_words()), "set it there".into())
             }
-            Some(tag) => match of_setting(tag, key, tags, active) {
+            Some(tag) => match of_setting(tag, key, tags) {
                 Some(mistake) => mistake,
                 None => continue,
             },
@@ -53,24 +49,12 @@ pub fn mistakes(holder: TagHolder, tags: &Strings, active: &ActiveTags) -> Vec<T
 }
 
 /// The cause and the remedy, if a tag with a known name and place has no effect.
-fn of_setting(
-    tag: &Tag,
-    key: &str,
-    tags: &Strings,
-    active: &ActiveTags,
-) -> Option<(String, String)> {
+fn of_setting(tag: &Tag, key: &str, tags: &Strings) -> Option<(String, String)> {
     let value = &tags[key];
     if !tag.accepts(value) {
         return Some(("its value is invalid".into(), format!("expected {}", tag.expected)));
     }
-    if tag.is_dormant(key, active) {
-        let cause = "a release that ignored this name has stored it";
-        return Some((cause.into(), "set it again to activate it, or remove it".into()));
-    }
-    if active.contains(tag.name) && tags.get(tag.name).is_some_and(|other| other != value) {
-        return Some((format!("{} overrides it", tag.name), "remove one of the two".into()));
-    }
-    if DEPENDENT_TAGS.contains(&key) && !is_transparent(&(tags, active)) {
+    if DEPENDENT_TAGS.contains(&key) && !is_transparent(tags) {
         return Some(("the API is not transparent".into(), format!("set {TRANSPARENT_TAG}=on")));
     }
     // A comma is valid in the name of a claim.
@@ -119,7 +103,7 @@ mod tests {
 
     fn advice(holder: TagHolder, key: &str, value: &str) -> String {
         let tags = Strings::from([(key.to_owned(), value.to_owned())]);
-        let found = mistakes(holder, &tags, &ActiveTags::default());
+        let found = mistakes(holder, &tags);
         found.iter().map(|it| format!("{}; {}", it.problem, it.remedy)).collect()
     }
 
@@ -135,12 +119,11 @@ mod tests {
                 TagValues::Integer(min, _) => min.to_string(),
                 _ => "*".to_owned(),
             };
-            for name in [tag.name, tag.key()] {
-                for at in 0..name.len() {
-                    let key = format!("{}{}", &name[..at], &name[at + 1..]);
-                    let found = advice(tag.holders[0], &key, &value);
-                    assert!(found.ends_with(&format!("mean {}?", tag.name)), "{key}: {found}");
-                }
+            let name = tag.name;
+            for at in 0..name.len() {
+                let key = format!("{}{}", &name[..at], &name[at + 1..]);
+                let found = advice(tag.holders[0], &key, &value);
+                assert!(found.ends_with(&format!("mean {}?", tag.name)), "{key}: {found}");
             }
         }
     }
@@ -149,14 +132,12 @@ mod tests {
     fn settings_without_effect_are_explained() {
         use TagHolder::{HttpStage, Pool, Portal, RestApi, UsagePlan};
         for (holder, key, value, expected) in [
-            (UsagePlan, "availability", "prefer_serving", "expected prefer-serving"),
-            (HttpStage, "tracing", "on", "expected active"),
-            (HttpStage, "usage-identifier", "sub,iss", "separate claims by spaces"),
-            (HttpStage, "turnpike:canary-rollout", "", "set it again"),
+            (UsagePlan, "turnpike:availability", "prefer_serving", "expected prefer-serving"),
+            (HttpStage, "turnpike:tracing", "on", "expected active"),
+            (HttpStage, "turnpike:usage-identifier", "sub,iss", "separate claims by spaces"),
             (HttpStage, "CanaryRollout", "", "turnpike:canary-rollout?"),
             (HttpStage, "turnpike:owner", "me", "docs/tags.md"),
-            (RestApi, "canary-rollout", "", "a setting of REST stages"),
-            (RestApi, "behavior-version", "0.3", "turnpike:behavior-version?"),
+            (RestApi, "turnpike:canary-rollout", "", "a setting of REST stages"),
             (RestApi, "paths", "literal", "turnpike:paths?"),
             (Portal, "tls", "proxy", "turnpike:tls?"),
             (Pool, "pool:retries", "2", "turnpike:pool:retries?"),

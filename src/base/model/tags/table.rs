@@ -1,8 +1,5 @@
 //! The table of Turnpike's own tags. `docs/tags.md` is generated from it.
-//!
-//! A name that a release adds is `Naming::New`.
 
-use super::Naming::{Established, New, Renamed};
 use super::TagHolder::{
     ApiKey, HttpApi, HttpStage, Pool, Portal, Product, RestApi, RestStage, UsagePlan, WebSocketApi,
     WebSocketStage,
@@ -15,7 +12,6 @@ use crate::key_sources::{KEY_SOURCES_TAG, KeySource};
 use crate::portal::{TLS_AT_PROXY, TLS_TAG};
 use crate::portal_site::{ADDRESS_TAG, STAGE_TAG};
 use crate::readings::{LITERAL, PATHS_TAG};
-use crate::rest::behavior::{BEHAVIOR_TAG, BehaviorVersion};
 use crate::rest::{
     COUNTS_TAG, EXPIRES_TAG, MAX_HOLDERS, Measure, RATE_LIMIT_HEADERS_TAG, ROLLOUT_TAG, STICKY_TAG,
     Sticky, TOKEN_HOLDERS_TAG, TransferMode, USAGE_IDENTIFIER_TAG,
@@ -29,7 +25,7 @@ use crate::transparent::{
 /// The tag of a target group that an API file declares.
 pub const APPLY_TAG: &str = "turnpike-apply";
 /// The tag of a usage plan that chooses between exact limits and availability.
-pub const AVAILABILITY_TAG: &str = "availability";
+pub const AVAILABILITY_TAG: &str = "turnpike:availability";
 /// The value of [`AVAILABILITY_TAG`] that prefers availability.
 pub const PREFER_SERVING: &str = "prefer-serving";
 /// The tag of a REST API that lists the origins whose pages may call it.
@@ -42,31 +38,19 @@ pub const PREFLIGHTS_OPEN: &str = "open";
 const STAGES: &[TagHolder] = &[RestStage, HttpStage, WebSocketStage];
 const SWITCH: Tag = Tag { values: OneOf(&["on", "off"]), expected: "on or off", ..MARK };
 const POOL: Tag = Tag { holders: &[Pool], section: "backends.md", ..MARK };
-const TRANSPARENT: Tag = Tag { naming: New, holders: &[HttpApi], ..SWITCH };
+const TRANSPARENT: Tag = Tag { holders: &[HttpApi], ..SWITCH };
 const MARK: Tag = Tag {
     name: "",
-    naming: Established,
     label: "",
     holders: &[],
     values: Mark,
     expected: "set by Turnpike",
-    tolerates_invalid: false,
     purpose: "",
     section: "",
 };
 
 /// All of Turnpike's tags.
 pub static TAGS: &[Tag] = &[
-    Tag {
-        name: BEHAVIOR_TAG,
-        label: "Behavior version",
-        holders: &[RestApi, HttpApi, WebSocketApi],
-        values: OneOf(BehaviorVersion::NAMES),
-        expected: "one of 0.2, 0.2+, 0.3, 0.4, 0.5",
-        purpose: "Selects the behavior of a release, from the next deployment on.",
-        section: "behavior-versions.md",
-        ..MARK
-    },
     Tag {
         name: TRANSPARENT_TAG,
         label: "Transparent",
@@ -113,7 +97,6 @@ pub static TAGS: &[Tag] = &[
     },
     Tag {
         name: KEY_SOURCES_TAG,
-        naming: New,
         label: "Key sources",
         holders: &[RestApi, HttpApi, WebSocketApi],
         values: AnyOf(KeySource::NAMES),
@@ -121,22 +104,18 @@ pub static TAGS: &[Tag] = &[
         purpose: "Names how callers send API keys, and gives backends the key's ID instead, from \
                   the next deployment on.",
         section: "services.md#keys",
-        ..MARK
     },
     Tag {
         name: CORS_TAG,
-        naming: New,
         label: "CORS origins",
         holders: &[RestApi],
         values: Origins,
         expected: "origins such as https://app.example.com, separated by spaces, or *",
         purpose: "Lets pages of these origins call the API, from the next deployment on.",
         section: "openapi.md#browsers",
-        ..MARK
     },
     Tag {
         name: PREFLIGHTS_TAG,
-        naming: New,
         label: "Preflight requests",
         holders: &[RestApi, HttpApi],
         values: OneOf(&[PREFLIGHTS_OPEN, "keyed"]),
@@ -144,11 +123,9 @@ pub static TAGS: &[Tag] = &[
         purpose: "With open, a browser's preflight request needs no API key, from the next \
                   deployment on.",
         section: "openapi.md#browsers",
-        ..MARK
     },
     Tag {
         name: "turnpike:cost:ROUTE",
-        naming: New,
         label: "Costs of routes",
         holders: &[RestApi, HttpApi],
         values: TagValues::Cost,
@@ -156,7 +133,6 @@ pub static TAGS: &[Tag] = &[
         purpose: "Sets the units that a request to a route such as POST /reports costs, from the \
                   next deployment on.",
         section: "units.md#with-awss-tools",
-        ..MARK
     },
     Tag {
         name: PATHS_TAG,
@@ -166,18 +142,15 @@ pub static TAGS: &[Tag] = &[
         expected: "literal. For the default, remove the tag",
         purpose: "Matches paths only as they are spelled.",
         section: "security.md#literal-paths",
-        ..MARK
     },
     Tag {
-        name: "turnpike:rest-features",
-        naming: Renamed(FEATURES_TAG),
+        name: FEATURES_TAG,
         label: "Features of REST APIs",
         holders: &[HttpApi],
         values: AnyOf(RestFeature::NAMES),
         expected: "any of 'api-keys validation templates', separated by spaces",
         purpose: "Enables features that HTTP APIs lack at AWS.",
         section: "http-apis.md",
-        ..MARK
     },
     Tag {
         name: TRANSFER_MODE_TAG,
@@ -187,7 +160,6 @@ pub static TAGS: &[Tag] = &[
         expected: "one of BUFFERED, STREAM",
         purpose: "Sets the default of HTTP proxy integrations, from the next deployment on.",
         section: "http-apis.md",
-        ..MARK
     },
     Tag {
         name: STREAM_LIFETIME_TAG,
@@ -198,55 +170,45 @@ pub static TAGS: &[Tag] = &[
         purpose: "Ends streams, tunnels and resumable connections at this age. A stage's value \
                   overrides its API's.",
         section: "sockets-and-grpc.md#when-access-ends",
-        ..MARK
     },
     Tag {
-        name: "turnpike:canary-rollout",
-        naming: Renamed(ROLLOUT_TAG),
+        name: ROLLOUT_TAG,
         label: "Rollout plan",
         holders: STAGES,
         values: Plan,
         expected: "a plan such as steps=1/5/25/50 hold=2m",
         purpose: "Starts a rollout for every deployment.",
         section: "canaries.md#roll-out-every-deployment",
-        ..MARK
     },
     Tag {
-        name: "turnpike:canary-sticky",
-        naming: Renamed(STICKY_TAG),
+        name: STICKY_TAG,
         label: "Sticky canary",
         holders: &[RestStage, HttpStage],
         values: TagValues::Sticky,
         expected: Sticky::VALUES,
         purpose: "Keeps each caller on one side of a canary.",
         section: "canaries.md#sticky-canaries",
-        ..MARK
     },
     Tag {
-        name: "turnpike:response-cache",
-        naming: Renamed(CACHE_TAG),
+        name: CACHE_TAG,
         label: "Response cache",
         holders: &[HttpStage],
         values: Cache,
         expected: "settings such as ttl=300 size=0.5 headers=x-tenant+origin",
         purpose: "Caches responses to GET.",
         section: "http-apis.md",
-        ..MARK
     },
     Tag {
-        name: "turnpike:tracing",
-        naming: Renamed(TRACING_TAG.0),
+        name: TRACING_TAG.0,
         label: "Distributed tracing",
         holders: &[HttpStage, WebSocketStage],
         values: OneOf(&[TRACING_TAG.1, "off"]),
         expected: "active or off",
-        tolerates_invalid: true,
         purpose: "Samples requests for traces.",
         section: "traces.md",
     },
     Tag {
-        name: "turnpike:usage-identifier",
-        naming: Renamed(USAGE_IDENTIFIER_TAG),
+        name: USAGE_IDENTIFIER_TAG,
         label: "Claims that identify a caller",
         holders: &[RestStage, HttpStage],
         values: Claims,
@@ -254,11 +216,9 @@ pub static TAGS: &[Tag] = &[
                    sub'. A name has at most 128 printable ASCII characters, without '=' or '&'",
         purpose: "Identifies callers in usage plans by their tokens.",
         section: "authorizers.md#usage-plans-for-token-holders",
-        ..MARK
     },
     Tag {
-        name: "turnpike:websocket-passthrough",
-        naming: Renamed(PASSTHROUGH_TAG),
+        name: PASSTHROUGH_TAG,
         label: "WebSocket pass-through",
         holders: &[RestStage, HttpStage],
         purpose: "Passes WebSocket connections to HTTP proxy integrations.",
@@ -266,8 +226,7 @@ pub static TAGS: &[Tag] = &[
         ..SWITCH
     },
     Tag {
-        name: "turnpike:websocket-resume",
-        naming: Renamed(RESUME_TAG),
+        name: RESUME_TAG,
         label: "Resumable connections",
         holders: &[WebSocketStage],
         purpose: "Lets clients resume their connections.",
@@ -275,19 +234,16 @@ pub static TAGS: &[Tag] = &[
         ..SWITCH
     },
     Tag {
-        name: "turnpike:availability",
-        naming: Renamed(AVAILABILITY_TAG),
+        name: AVAILABILITY_TAG,
         label: "Without a majority",
         holders: &[UsagePlan],
         values: OneOf(&[PREFER_SERVING]),
         expected: "prefer-serving. For the default, remove the tag",
-        tolerates_invalid: true,
         purpose: "Serves requests even if the cluster cannot keep the plan's limits exact.",
         section: "usage-plans.md#when-nodes-fail",
     },
     Tag {
-        name: "turnpike:rate-limit-headers",
-        naming: Renamed(RATE_LIMIT_HEADERS_TAG),
+        name: RATE_LIMIT_HEADERS_TAG,
         label: "Rate limit headers",
         holders: &[UsagePlan],
         purpose: "Reports the caller's limits in responses.",
@@ -296,36 +252,30 @@ pub static TAGS: &[Tag] = &[
     },
     Tag {
         name: COUNTS_TAG,
-        naming: New,
         label: "The plan counts",
         holders: &[UsagePlan],
         values: OneOf(Measure::NAMES),
         expected: "requests or units",
         purpose: "With units, the quota and the usage count the costs of routes.",
         section: "units.md#with-awss-tools",
-        ..MARK
     },
     Tag {
-        name: "turnpike:token-holders",
-        naming: Renamed(TOKEN_HOLDERS_TAG),
+        name: TOKEN_HOLDERS_TAG,
         label: "Maximum token holders",
         holders: &[UsagePlan],
         values: Integer(1, MAX_HOLDERS),
         expected: "the maximum number of API keys in the usage plan, from 1 to 100000",
         purpose: "Enrolls the holders of tokens who have no plan.",
         section: "authorizers.md#usage-plans-for-token-holders",
-        ..MARK
     },
     Tag {
         name: EXPIRES_TAG,
-        naming: New,
         label: "Expires",
         holders: &[ApiKey],
         values: TagValues::Time,
         expected: "a time such as 2027-06-30T00:00:00Z. For no limit, remove the tag",
         purpose: "Ends the key's access at this time.",
         section: "usage-plans.md#replace-a-key",
-        ..MARK
     },
     Tag {
         name: "turnpike:pool:retries",
@@ -375,18 +325,15 @@ pub static TAGS: &[Tag] = &[
         expected: "proxy. For the default, remove the tag",
         purpose: "Supports a load balancer that terminates TLS without reporting it.",
         section: "portals.md#addresses",
-        ..MARK
     },
     Tag {
-        name: "turnpike:address",
-        naming: Renamed(ADDRESS_TAG),
+        name: ADDRESS_TAG,
         label: "Address",
         holders: &[Product],
         values: Text,
         expected: "a domain name of the stage",
         purpose: "Chooses the address that the reference shows.",
         section: "portals.md",
-        ..MARK
     },
     Tag {
         name: STAGE_TAG,

@@ -46,11 +46,6 @@ impl FailureCounters {
     /// series that it has not scraped at zero.
     pub fn register(&self, stage: [&str; 2]) {
         self.unrouted(Some(stage), 400);
-        self.register_causes(stage);
-    }
-
-    /// Registers only the series of integration failures and of gateway responses.
-    pub fn register_causes(&self, stage: [&str; 2]) {
         for kind in ALERTED {
             self.response(Some(stage), ResponseType::Gateway(kind));
         }

@@ -18,7 +18,6 @@ use turnpike_mapping::http_parameters::is_name;
 use turnpike_model::http::{FEATURES_TAG, RestFeature};
 use turnpike_model::json::{items, members, text};
 use turnpike_model::rest::PathPart;
-use turnpike_model::tags::Tag;
 
 /// The name of the request validator that `validate` adds.
 const VALIDATOR: &str = "body-and-parameters";
@@ -335,13 +334,10 @@ fn add_definitions(root: &mut Value, options: &Options) {
         return;
     }
     let mut tags = items(&root["tags"]).to_vec();
-    let is_meant = |name: &str| Tag::named(name).is_some_and(|tag| tag.key() == FEATURES_TAG);
-    let declared = tags.iter().rfind(|tag| is_meant(text(&tag["name"])));
-    let name = options.features_tag.or(declared.map(|tag| text(&tag["name"])));
-    let name = name.unwrap_or(FEATURES_TAG).to_owned();
+    let declared = tags.iter().rfind(|tag| tag["name"] == FEATURES_TAG);
     let declared = declared.and_then(|tag| tag[TAG_VALUE].as_str()).unwrap_or(current).to_owned();
     features.extend(declared.split_whitespace());
     let value = features.into_iter().collect::<Vec<_>>().join(" ");
-    tags.push(json!({"name": name, TAG_VALUE: value}));
+    tags.push(json!({"name": FEATURES_TAG, TAG_VALUE: value}));
     root["tags"] = tags.into();
 }

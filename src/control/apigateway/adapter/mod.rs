@@ -37,10 +37,8 @@ pub struct Options {
     pub validate: bool,
     /// Whether every operation requires an API key.
     pub require_api_key: bool,
-    /// For an HTTP API, the current value of its tag `rest-features`; `None` for a REST API.
+    /// For an HTTP API, the current value of its tag `turnpike:rest-features`; `None` for a REST API.
     pub http_features: Option<String>,
-    /// The name under which an HTTP API has that tag, if it is not the former name.
-    pub features_tag: Option<&'static str>,
     /// A lower limit for the copies that replace references, in bytes.
     pub max_copied: Option<usize>,
 }

@@ -42,7 +42,7 @@ impl Target<'_> {
         let now = self.control.clock.seconds();
         // Ids are never values any more: there is nothing to choose.
         body.boolean("generateDistinctId")?;
-        let mut key = ApiKey {
+        let key = ApiKey {
             id: self.new_id(ApiKeyId::random(), ApiKeyId::new, keys::api_key)?,
             name: name(body.text("name")?)?,
             description: description(body.text("description")?)?,
@@ -53,13 +53,12 @@ impl Target<'_> {
             stage_keys: self.stage_keys()?,
             labels: Vec::new(),
             tags: super::tagging::read(body)?,
-            active_tags: Default::default(),
             rotated: None,
             former_values: Vec::new(),
             plans: Vec::new(),
             value: SealedValue::default(),
         };
-        key.active_tags = own_tags::admit_new(self.control, TagHolder::ApiKey, &key.tags).await?;
+        own_tags::admit_new(self.control, TagHolder::ApiKey, &key.tags)?;
         let value = match body.non_empty("value")? {
             Some(value) => checked_value(value, MIN_VALUE)?,
             None => ApiKey::random_value(),

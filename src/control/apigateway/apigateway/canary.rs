@@ -3,7 +3,6 @@
 
 use super::stage_variables;
 use turnpike_catalog::{Documents, Edit};
-use turnpike_control::Control;
 use turnpike_control::wire::{Error, Input, Members, Operation, as_boolean, as_number};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
 use turnpike_model::rest::{Canary, Served, Stage, Strings};
@@ -15,8 +14,8 @@ pub(super) fn shown(stage: &Stage) -> Stage {
 
 /// The stage after a client has changed what it saw to `wanted`: where the stage's tag says so, a
 /// new deployment is rolled out, and the old one is served meanwhile.
-pub(super) fn changed(control: &Control, stage: &Stage, wanted: &Stage) -> Stage {
-    let is_rolled_out = turnpike_rollouts::rolls_out(&control.catalog, wanted);
+pub(super) fn changed(stage: &Stage, wanted: &Stage) -> Stage {
+    let is_rolled_out = turnpike_rollouts::rolls_out(wanted);
     with(wanted, stage.served().changed(wanted.served(), is_rolled_out))
 }
 

@@ -34,7 +34,7 @@ impl Target<'_> {
         let name = name.filter(|name| !name.is_empty()).map(StageName::new);
         let variables = body.strings("variables")?;
         let (tags, mut sides) = (super::tagging::read(body)?, None);
-        let active_tags = own_tags::admit_new(self.control, TagHolder::RestStage, &tags).await?;
+        own_tags::admit_new(self.control, TagHolder::RestStage, &tags)?;
         let (snapshot, edit) = self.read(|documents| {
             let found = self.find_api(documents, api)?;
             let snapshot = take(documents, api, found.value)?;
@@ -49,13 +49,13 @@ impl Target<'_> {
                     let mut stage =
                         stages::new(self, name.clone(), deployment.id.clone(), "stageDescription")?;
                     stage.history.add(None, Some(&deployment.id), now, &self.call.caller());
-                    edit.create(&key, &Stage { active_tags, ..stage })
+                    edit.create(&key, &stage)
                 }
                 (Some(stage), Some(settings)) => {
                     let settings = canary::read(settings, deployment.id.clone())?;
                     let shown = canary::shown(&stage.value);
                     let wanted = Stage { canary: Some(settings), updated: now, ..shown };
-                    let changed = canary::changed(self.control, &stage.value, &wanted);
+                    let changed = canary::changed(&stage.value, &wanted);
                     edit = edit.and(canary::release(documents, api, &stage.value, Some(&changed))?);
                     edit.update(&key, &stage, &changed)
                 }
@@ -113,7 +113,7 @@ impl Target<'_> {
         if let Some(description) = description {
             changed.description = bounded(Some(description), "description", MAX_DESCRIPTION)?;
         }
-        let mut changed = canary::changed(self.control, stage, &changed);
+        let mut changed = canary::changed(stage, &changed);
         let (before, now) = (&stage.deployment, &changed.deployment);
         changed.history.add(Some(before), Some(now), changed.updated, &self.call.caller());
         Ok(changed)
@@ -247,7 +247,15 @@ pub(crate) fn snapshot(
     let authorizers = values(documents.list(&keys::authorizers(id))?);
     let request_validators = values(documents.list(&keys::request_validators(id))?);
     let gateway_responses = values(documents.list(&keys::gateway_responses(id))?);
-    Ok(Snapshot { api, resources, models, authorizers, request_validators, gateway_responses })
+    Ok(Snapshot {
+        api,
+        resources,
+        models,
+        authorizers,
+        request_validators,
+        gateway_responses,
+        closures: Vec::new(),
+    })
 }
 
 fn api_summary(snapshot: &Snapshot) -> Value {

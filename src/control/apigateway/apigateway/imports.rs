@@ -20,7 +20,6 @@ use turnpike_catalog::keys;
 use turnpike_control::Context;
 use turnpike_control::wire::{Answer, Error, Members};
 use turnpike_model::id::{ApiId, ResourceId};
-use turnpike_model::rest::behavior::BehaviorVersion;
 use turnpike_model::rest::{ApiKeySource, Endpoint, EndpointType, IpAddressType, RestApi};
 use turnpike_model::tags::TagHolder;
 use turnpike_model::work;
@@ -90,9 +89,7 @@ impl Target<'_> {
             endpoint_access_mode: None,
             disable_execute_api_endpoint: false,
             tags: Default::default(),
-            active_tags: Default::default(),
             region: self.control.home_of(self.call),
-            behavior: Some(BehaviorVersion::NEWEST),
             root: ResourceId::random_root(),
         };
         let command = self.command_parameters(TagHolder::RestApi).await?;

@@ -5,7 +5,6 @@ use turnpike_catalog::{Documents, Edit, keys};
 use turnpike_control::wire::Error;
 use turnpike_model::http::{Api, FEATURES_TAG, Protocol, RestFeature};
 use turnpike_model::id::{ApiId, StageName};
-use turnpike_model::tags::acting;
 
 /// A stage of an API of whichever version goes on existing until the commit; nothing, if there is
 /// none.
@@ -33,7 +32,7 @@ pub(crate) fn protocol(documents: &Documents<'_>, api: &ApiId) -> Result<Option<
 
 /// Refuses `what` in an HTTP API whose tag doesn't ask for the feature.
 pub(crate) fn require_feature(api: &Api, feature: RestFeature, what: &str) -> Result<(), Error> {
-    match api.protocol != Protocol::Http || feature.is_on(&acting(api)) {
+    match api.protocol != Protocol::Http || feature.is_on(&api.tags) {
         true => Ok(()),
         false => Err(Error::bad_request(format!(
             "{what} is not supported for HTTP protocol Apis, unless the API's tag {FEATURES_TAG} \

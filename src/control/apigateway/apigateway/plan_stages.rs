@@ -17,7 +17,7 @@ use turnpike_model::rest::{
     ApiKey, ApiStage, TOKEN_HOLDERS_TAG, USAGE_IDENTIFIER_TAG, UsagePlan, UsagePlanKey,
     holder_limit,
 };
-use turnpike_model::tags::{Tagged, acting};
+use turnpike_model::tags::Tagged;
 
 /// Keys of a plan that are read at a time.
 const PIECE: usize = 1000;
@@ -88,11 +88,8 @@ impl Target<'_> {
             let plan = documents.get(&keys::usage_plan(id)).ok()??.value;
             plan.tag(TOKEN_HOLDERS_TAG)?;
             let tags = |ApiStage { api, stage, .. }: &ApiStage| {
-                let rest =
-                    documents.get(&keys::stage(api, stage)).ok()?.map(|it| acting(&it.value));
-                rest.or_else(|| {
-                    Some(acting(&documents.get(&keys::api_stage(api, stage)).ok()??.value))
-                })
+                let rest = documents.get(&keys::stage(api, stage)).ok()?.map(|it| it.value.tags);
+                rest.or_else(|| Some(documents.get(&keys::api_stage(api, stage)).ok()??.value.tags))
             };
             let mut all = plan.api_stages.iter().filter_map(tags);
             Some(!all.any(|tags| tags.contains_key(USAGE_IDENTIFIER_TAG)))
@@ -187,7 +184,7 @@ pub(super) fn leave_enrolling(
 ) -> Result<Edit, Error> {
     for id in key.plans.clone().iter().filter(|id| **id != plan.id) {
         let Some(other) = documents.get(&keys::usage_plan(id))? else { continue };
-        let enrolls = matches!(holder_limit(&acting(&other.value)), Ok(Some(_)));
+        let enrolls = matches!(holder_limit(&other.value.tags), Ok(Some(_)));
         if enrolls && plan.shared_stage(&other.value).is_some() {
             check_covered(&key.id, &other.value, plan)?;
             edit = edit.leave_plan(id, key);

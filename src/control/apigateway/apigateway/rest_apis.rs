@@ -13,7 +13,6 @@ use turnpike_control::wire::{
 };
 use turnpike_identity::policy::ResourcePolicy;
 use turnpike_model::id::{ApiId, lowercase_alphanumeric};
-use turnpike_model::rest::behavior::BehaviorVersion;
 use turnpike_model::rest::{
     ApiKeySource, Endpoint, EndpointAccessMode, EndpointType, IpAddressType, Model, Resource,
     RestApi,
@@ -72,12 +71,10 @@ impl Target<'_> {
                 .boolean("disableExecuteApiEndpoint")?
                 .unwrap_or_default(),
             tags: super::tagging::read(body)?,
-            active_tags: Default::default(),
             region: self.control.home_of(self.call),
-            behavior: Some(BehaviorVersion::NEWEST),
             root: self.new_root_id()?,
         };
-        api.active_tags = own_tags::admit_new(self.control, TagHolder::RestApi, &api.tags).await?;
+        own_tags::admit_new(self.control, TagHolder::RestApi, &api.tags)?;
         let root = Resource { id: api.root.clone(), parent: None, path_part: String::new() };
         let edit = self.contents(&mut api)?;
         let edit = edit
@@ -94,10 +91,8 @@ impl Target<'_> {
                 edit.create(&keys::model(&api.id, &model.name), model)
             }));
         };
-        let origin = self.control.catalog.origins().of(&source);
         self.read(|documents| {
             let source = self.find_api(documents, &source)?.value;
-            api.behavior = Some(source.behavior_or(origin));
             take_over(api, &source, self.body)?;
             clones::copy(documents, &source, api, Edit::new())
         })

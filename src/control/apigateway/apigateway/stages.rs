@@ -39,8 +39,7 @@ impl Target<'_> {
         let name = self.body.required("stageName", "Stage name must be specified")?;
         let deployment = DeploymentId::new(self.body.required("deploymentId", NO_DEPLOYMENT)?);
         let mut stage = new(self, StageName::new(name), deployment.clone(), "description")?;
-        stage.active_tags =
-            own_tags::admit_new(self.control, TagHolder::RestStage, &stage.tags).await?;
+        own_tags::admit_new(self.control, TagHolder::RestStage, &stage.tags)?;
         if let Some(settings) = self.body.object("canarySettings")? {
             let named = settings.non_empty("deploymentId")?;
             stage.canary =
@@ -94,7 +93,7 @@ impl Target<'_> {
             for operation in &operations {
                 patch(&mut changed, operation)?;
             }
-            changed = canary::changed(self.control, &found.value, &changed);
+            changed = canary::changed(&found.value, &changed);
             stage_variables::check(&changed.variables)?;
             if changed.cache_cluster_enabled {
                 changed.cache_cluster_size.get_or_insert_with(default_cache_size);
@@ -196,7 +195,6 @@ pub(super) fn new(
         documentation_version: text("documentationVersion")?,
         tracing_enabled: body.boolean("tracingEnabled")?.unwrap_or_default(),
         tags: super::tagging::read(body)?,
-        active_tags: Default::default(),
         history: Default::default(),
     })
 }
@@ -378,7 +376,6 @@ mod tests {
             documentation_version: None,
             tracing_enabled: false,
             tags: Strings::new(),
-            active_tags: Default::default(),
             history: Default::default(),
         }
     }

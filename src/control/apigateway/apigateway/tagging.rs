@@ -7,7 +7,6 @@ use turnpike_control::wire::{Error, Input, Members};
 use turnpike_model::cost::{COST_TAG, MAX_COSTS};
 use turnpike_model::http::TRANSFER_MODE_TAG;
 use turnpike_model::rest::Strings;
-use turnpike_model::rest::behavior::BEHAVIOR_TAG;
 use turnpike_model::tags::Tag;
 
 /// Whether an answer has `tags` when there are none: AWS's operations differ
@@ -47,11 +46,9 @@ pub(crate) fn check(tags: &Strings) -> Result<(), Error> {
             )));
         }
     }
-    // These two are validated on every kind of resource.
-    for key in [BEHAVIOR_TAG, TRANSFER_MODE_TAG] {
-        if let Some((tag, value)) = Tag::named(key).zip(tags.get(key)) {
-            check_value(tag, key, value).map_err(Error::bad_request)?;
-        }
+    // This tag is validated on every kind of resource.
+    if let Some((tag, value)) = Tag::named(TRANSFER_MODE_TAG).zip(tags.get(TRANSFER_MODE_TAG)) {
+        check_value(tag, TRANSFER_MODE_TAG, value).map_err(Error::bad_request)?;
     }
     Ok(())
 }
@@ -85,8 +82,6 @@ mod tests {
             (one("aws:x", "v"), false),
             (one("AWS:x", "v"), false),
             (one("awsx", "v"), true),
-            (one(BEHAVIOR_TAG, "0.2+"), true),
-            (one(BEHAVIOR_TAG, "2"), false),
             (one(TRANSFER_MODE_TAG, "stream"), false),
             (many(50), true),
             (many(51), false),

@@ -6,55 +6,24 @@ use super::{
     usage_plans, vpc_links,
 };
 use crate::own_tags;
-use turnpike_catalog::{Document, Documents, Edit, Key, keys};
+use turnpike_catalog::{Document, Documents, Edit, Key, keys, migrations};
 use turnpike_control::system_tags;
 use turnpike_control::wire::{Answer, Error, Members, Page};
 use turnpike_model::arn::{self, Taggable};
 use turnpike_model::id::UsagePlanId;
-use turnpike_model::rest::behavior::BehaviorVersion;
 use turnpike_model::rest::{EXPIRES_TAG, Measure, Strings};
-use turnpike_model::tags::{ActiveTags, TagHolder, Tagged as TaggedResource};
+use turnpike_model::tags::TagHolder;
 
 /// The tags of something that was found, and the edit that gives it others.
 struct Tagged {
     tags: Strings,
-    active: ActiveTags,
-    retag: Box<dyn FnOnce(Strings, ActiveTags) -> Edit + Send>,
+    retag: Box<dyn FnOnce(Strings) -> Edit + Send>,
 }
 
-/// The members of a document that a change of its tags affects.
-struct TagMembers<'a> {
-    tags: &'a mut Strings,
-    active: Option<&'a mut ActiveTags>,
-    /// An API keeps its behavior version when the version's tag is removed.
-    behavior: Option<&'a mut Option<BehaviorVersion>>,
-}
-
-impl<'a> TagMembers<'a> {
-    fn plain(tags: &'a mut Strings) -> Self {
-        Self { tags, active: None, behavior: None }
-    }
-
-    fn active(tags: &'a mut Strings, active: &'a mut ActiveTags) -> Self {
-        Self { tags, active: Some(active), behavior: None }
-    }
-
-    fn with_behavior(self, behavior: &'a mut Option<BehaviorVersion>) -> Self {
-        Self { behavior: Some(behavior), ..self }
-    }
-}
-
-/// Finds a document that has only tags.
-macro_rules! plain {
+/// Finds a document with the field `tags`.
+macro_rules! tagged {
     ($documents:expr, $key:expr) => {
-        found($documents, $key, |it| TagMembers::plain(&mut it.tags))?
-    };
-}
-
-/// Finds a document that has tags and active names.
-macro_rules! active {
-    ($documents:expr, $key:expr) => {
-        found($documents, $key, |it| TagMembers::active(&mut it.tags, &mut it.active_tags))?
+        found($documents, $key, |it| &mut it.tags)?
     };
 }
 
@@ -108,18 +77,22 @@ impl Target<'_> {
             tags.extend(added.clone());
         });
         check(&own.map_err(Error::bad_request)?)?;
-        let (holder, before) = (self.holder(&thing)?, (&found.tags, &found.active));
-        let active = own_tags::admit(self.control, holder, &before, &tags, added).await?;
-        if (&tags, &active) != before {
+        let (holder, before) = (self.holder(&thing)?, &found.tags);
+        own_tags::admit(self.control, holder, before, &tags, added)?;
+        for key in removed {
+            migrations::check_removed_tag(holder, key, before, &tags)
+                .map_err(Error::bad_request)?;
+        }
+        if tags != *before {
             if let Taggable::UsagePlan(plan) = &thing {
-                self.warn_of_new_measure(plan, &before, &(&tags, &active));
+                self.warn_of_new_measure(plan, before, &tags);
             }
             let affects_requests = match holder {
-                TagHolder::ApiKey => before.tag(EXPIRES_TAG) != (&tags, &active).tag(EXPIRES_TAG),
+                TagHolder::ApiKey => before.get(EXPIRES_TAG) != tags.get(EXPIRES_TAG),
                 TagHolder::Product | TagHolder::Other => false,
                 _ => true,
             };
-            let index = self.commit((found.retag)(tags, active)).await?;
+            let index = self.commit((found.retag)(tags)).await?;
             if affects_requests {
                 self.control.settle(index).await;
             }
@@ -131,12 +104,7 @@ impl Target<'_> {
     }
 
     /// Warns if a plan with usage starts to count another quantity, because its history has no units.
-    fn warn_of_new_measure(
-        &self,
-        plan: &UsagePlanId,
-        before: &impl TaggedResource,
-        after: &impl TaggedResource,
-    ) {
+    fn warn_of_new_measure(&self, plan: &UsagePlanId, before: &Strings, after: &Strings) {
         let (before, after) = (Measure::of(before), Measure::of(after));
         if before != after && !self.control.catalog.read(|all| all.users_of(plan, "", 1)).is_empty()
         {
@@ -185,45 +153,37 @@ impl Target<'_> {
         let no_stage = "Invalid stage identifier specified";
         let (tagged, absent) = match thing {
             Taggable::RestApi(api) => {
-                let tagged = found(all, keys::rest_api(api), |it| {
-                    TagMembers::active(&mut it.tags, &mut it.active_tags)
-                        .with_behavior(&mut it.behavior)
-                });
-                return tagged?.ok_or_else(|| self.unknown_api(api));
+                return tagged!(all, keys::rest_api(api)).ok_or_else(|| self.unknown_api(api));
             }
             Taggable::Api(api) => {
-                let tagged = found(all, keys::api(api), |it| {
-                    TagMembers::active(&mut it.tags, &mut it.active_tags)
-                        .with_behavior(&mut it.behavior)
-                });
                 let absent = format!("Invalid API identifier specified {api}");
-                return tagged?.ok_or_else(|| Error::not_found(absent));
+                return tagged!(all, keys::api(api)).ok_or_else(|| Error::not_found(absent));
             }
-            Taggable::Stage(api, stage) => (active!(all, keys::stage(api, stage)), no_stage),
+            Taggable::Stage(api, stage) => (tagged!(all, keys::stage(api, stage)), no_stage),
             // The stage of a function URL has no API.
             Taggable::ApiStage(api, _) if !all.exists(&keys::api(api)) => (None, no_stage),
-            Taggable::ApiStage(api, stage) => (active!(all, keys::api_stage(api, stage)), no_stage),
-            Taggable::ApiKey(key) => (active!(all, keys::api_key(key)), api_keys::MISSING),
-            Taggable::UsagePlan(id) => (active!(all, keys::usage_plan(id)), usage_plans::MISSING),
+            Taggable::ApiStage(api, stage) => (tagged!(all, keys::api_stage(api, stage)), no_stage),
+            Taggable::ApiKey(key) => (tagged!(all, keys::api_key(key)), api_keys::MISSING),
+            Taggable::UsagePlan(id) => (tagged!(all, keys::usage_plan(id)), usage_plans::MISSING),
             Taggable::ClientCertificate(id) => {
-                (plain!(all, keys::client_certificate(id)), client_certificates::MISSING)
+                (tagged!(all, keys::client_certificate(id)), client_certificates::MISSING)
             }
             Taggable::Portal(id) => {
-                (plain!(all, keys::portal(id)), "Invalid Portal identifier specified")
+                (tagged!(all, keys::portal(id)), "Invalid Portal identifier specified")
             }
             Taggable::PortalProduct(id) => (
-                active!(all, keys::portal_product(id)),
+                tagged!(all, keys::portal_product(id)),
                 "Invalid PortalProduct identifier specified",
             ),
             Taggable::VpcLink(link) if all.exists(&keys::vpc_link(link)) => {
-                (plain!(all, keys::vpc_link(link)), vpc_links::MISSING)
+                (tagged!(all, keys::vpc_link(link)), vpc_links::MISSING)
             }
-            Taggable::VpcLink(link) => (plain!(all, keys::vpc_link_v2(link)), vpc_links::MISSING),
+            Taggable::VpcLink(link) => (tagged!(all, keys::vpc_link_v2(link)), vpc_links::MISSING),
             Taggable::DomainName(label) => {
-                (plain!(all, keys::domain_name(label)), domain_name_lookup::MISSING)
+                (tagged!(all, keys::domain_name(label)), domain_name_lookup::MISSING)
             }
             Taggable::AccessAssociation(arn) => {
-                (plain!(all, keys::access_association(arn)), access_associations::MISSING)
+                (tagged!(all, keys::access_association(arn)), access_associations::MISSING)
             }
         };
         tagged.ok_or_else(|| Error::not_found(absent))
@@ -233,24 +193,16 @@ impl Target<'_> {
 fn found<T: Document + Clone + Send + 'static>(
     documents: &Documents<'_>,
     key: Key<T>,
-    members: fn(&mut T) -> TagMembers<'_>,
+    tags_of: fn(&mut T) -> &mut Strings,
 ) -> Result<Option<Tagged>, Error> {
     let Some(stored) = documents.get(&key)? else { return Ok(None) };
     let mut changed = stored.value.clone();
-    let TagMembers { tags, active, .. } = members(&mut changed);
-    let (tags, active) = (tags.clone(), active.cloned().unwrap_or_default());
-    let retag = move |new: Strings, new_active| {
-        let TagMembers { tags, active, behavior } = members(&mut changed);
-        if let Some(behavior) = behavior {
-            *behavior = BehaviorVersion::stated(BehaviorVersion::stated(*behavior, tags), &new);
-        }
-        if let Some(active) = active {
-            *active = new_active;
-        }
-        *tags = new;
+    let tags = tags_of(&mut changed).clone();
+    let retag = move |new: Strings| {
+        *tags_of(&mut changed) = new;
         Edit::new().update(&key, &stored, &changed)
     };
-    Ok(Some(Tagged { tags, active, retag: Box::new(retag) }))
+    Ok(Some(Tagged { tags, retag: Box::new(retag) }))
 }
 
 fn read(text: &str) -> Result<Taggable, Error> {

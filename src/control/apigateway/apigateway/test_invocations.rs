@@ -68,8 +68,7 @@ impl Target<'_> {
             method.and_then(|it| Backend::of_integration(&it.integration?)),
         )?;
         let sample = self.sample()?;
-        let mut api = self.read(|documents| self.take(documents, place))?;
-        api.api.behavior.get_or_insert(self.control.catalog.origins().of(&place.api));
+        let api = self.read(|documents| self.take(documents, place))?;
         let certificate = self.client_identity()?;
         let trial = Trial { api, verb: place.verb.clone(), sample, certificate };
         let tested = context.state::<Invoker>()?.method(trial).await;

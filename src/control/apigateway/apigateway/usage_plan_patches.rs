@@ -262,7 +262,6 @@ mod tests {
             throttle: None,
             quota: None,
             tags: Strings::new(),
-            active_tags: Default::default(),
         }
     }
 

@@ -24,7 +24,7 @@ impl Target<'_> {
         let body = self.body;
         let now = self.control.clock.seconds();
         let quota = self.quota()?.complete(None, quota_time(self.control)?)?;
-        let mut plan = UsagePlan {
+        let plan = UsagePlan {
             id: self.new_id(UsagePlanId::random(), UsagePlanId::new, keys::usage_plan)?,
             name: body.required("name", "Usage Plan name must be specified")?,
             description: body.non_empty("description")?,
@@ -38,11 +38,9 @@ impl Target<'_> {
             throttle: body.object("throttle")?.as_ref().map(throttle).transpose()?,
             quota,
             tags: super::tagging::read(body)?,
-            active_tags: Default::default(),
         };
         check(&plan)?;
-        plan.active_tags =
-            own_tags::admit_new(self.control, TagHolder::UsagePlan, &plan.tags).await?;
+        own_tags::admit_new(self.control, TagHolder::UsagePlan, &plan.tags)?;
         let key = keys::usage_plan(&plan.id);
         // No key is in the plan yet, and so none is in a rival too.
         let (edit, _) =

@@ -11,7 +11,6 @@ use turnpike_control::wire::{Answer, Error, Members};
 use turnpike_model::http::{Api, KEY_FROM_AUTHORIZER, KEY_FROM_HEADER, Protocol, RestFeature};
 use turnpike_model::id::ApiId;
 use turnpike_model::rest::IpAddressType;
-use turnpike_model::rest::behavior::BehaviorVersion;
 use turnpike_model::tags::TagHolder;
 use turnpike_model::transparent::credential_parameter;
 
@@ -35,8 +34,7 @@ impl Target<'_> {
             .ok_or_else(|| not_one_of("protocol", &["HTTP", "WEBSOCKET"]))?;
         let mut api = Api { id: self.new_api_id()?, ..new(protocol, name, self.creation_time()?) };
         api.tags = tagging::read(self.body)?;
-        api.active_tags =
-            own_tags::admit_new(self.control, TagHolder::api(protocol), &api.tags).await?;
+        own_tags::admit_new(self.control, TagHolder::api(protocol), &api.tags)?;
         api.region = self.control.home_of(self.call);
         self.apply_to_api(&mut api)?;
         let edit = Edit::new().create(&keys::api(&api.id), &api).and(self.quick_create(&api)?);
@@ -168,10 +166,8 @@ pub(crate) fn new(protocol: Protocol, name: String, created: i64) -> Api {
         disable_schema_validation: None,
         ip_address_type: IpAddressType::Ipv4,
         tags: Default::default(),
-        active_tags: Default::default(),
         region: None,
         cors: None,
-        behavior: Some(BehaviorVersion::NEWEST),
     }
 }
 

@@ -225,7 +225,7 @@ async fn deploy_once(control: &Control, api: &ApiId, change: &DraftChange) -> Re
         let told =
             format!("Successfully deployed stage with deployment ID '{}'{warning}", deployment.id);
         Ok::<_, Error>(tell(api, &stages, edit, |stage| {
-            *stage = deployments::pointed_at(control, stage, &deployment, BY);
+            *stage = deployments::pointed_at(stage, &deployment, BY);
             stage.last_deployment_status = Some(told.clone());
         }))
     })?;

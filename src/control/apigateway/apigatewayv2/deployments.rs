@@ -8,7 +8,6 @@ use super::{Target, date, find_api, find_in, find_stage, stages};
 use crate::gateway_call::values;
 use crate::{deployment_warning, mistakes, rollout_end};
 use turnpike_catalog::{Documents, Edit, Stored, keys};
-use turnpike_control::Control;
 use turnpike_control::wire::{Answer, Error, Members};
 use turnpike_model::http::{Api, Deployment, Snapshot, SnapshotIntegration, SnapshotRoute, Stage};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
@@ -45,7 +44,7 @@ impl Target<'_> {
                 return Err(stages::deploys_itself(name));
             }
             let by = self.call.caller();
-            let changed = pointed_at(self.control, &stage.value, &deployment, &by);
+            let changed = pointed_at(&stage.value, &deployment, &by);
             sides = Some((stage.value.served(), changed.served()));
             let edit = edit.and(stages::release(documents, api, &stage.value, Some(&changed))?);
             Ok((snapshot, edit.update(&keys::api_stage(api, name), &stage, &changed)))
@@ -147,18 +146,13 @@ pub(super) fn discard_contents(edit: Edit, api: &ApiId, id: &DeploymentId) -> Ed
 }
 
 /// A stage that serves another deployment from now on.
-pub(super) fn pointed_at(
-    control: &Control,
-    stage: &Stage,
-    deployment: &Deployment,
-    by: &str,
-) -> Stage {
+pub(super) fn pointed_at(stage: &Stage, deployment: &Deployment, by: &str) -> Stage {
     let wanted = Stage {
         deployment: Some(deployment.id.clone()),
         updated: deployment.created,
         ..stages::shown(stage)
     };
-    let mut changed = stages::rolled_out(control, stage, &wanted);
+    let mut changed = stages::rolled_out(stage, &wanted);
     let (before, now) = (stage.deployment.as_ref(), changed.deployment.as_ref());
     changed.history.add(before, now, changed.updated, by);
     changed
@@ -190,7 +184,7 @@ pub(crate) fn current(documents: &Documents<'_>, api: Api) -> Result<Snapshot, E
     }
     let authorizers = values(documents.list(&keys::api_authorizers(id))?);
     let models = values(documents.list(&keys::api_models(id))?);
-    Ok(Snapshot { api, routes, integrations, authorizers, models })
+    Ok(Snapshot { api, routes, integrations, authorizers, models, closures: Vec::new() })
 }
 
 fn members(deployment: &Deployment) -> Members {

@@ -103,10 +103,9 @@ impl Target<'_> {
         retag: impl Future<Output = Result<Answer, Error>>,
     ) -> Result<Answer, Error> {
         let Some(Taggable::Api(api)) = Taggable::parse(arn) else { return retag.await };
-        let origin = self.control.catalog.origins().of(&api);
         let settings = || {
             let found = self.read(|documents| find_api(documents, &api)).ok()?.value;
-            Some((found.behavior_or(origin), deployed_tags(&found)))
+            Some(deployed_tags(&found))
         };
         let (before, response) = (settings(), retag.await?);
         if settings() != before {

@@ -33,8 +33,7 @@ impl Target<'_> {
             tags: tagging::read(self.body)?,
             ..Product::default()
         };
-        product.active_tags =
-            own_tags::admit_new(self.control, TagHolder::Product, &product.tags).await?;
+        own_tags::admit_new(self.control, TagHolder::Product, &product.tags)?;
         Changes(self.body).text("description", &mut product.description, MAX_DESCRIPTION)?;
         let all = keys::portal_products();
         self.read(|documents| {

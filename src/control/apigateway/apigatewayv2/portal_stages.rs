@@ -20,7 +20,6 @@ use turnpike_model::json::text;
 use turnpike_model::portal::{DisplayOrder, EndpointPage, ID_LENGTH, Portal, Product, TryIt};
 use turnpike_model::portal_site::{ADDRESS_TAG, STAGE_TAG};
 use turnpike_model::rest::Strings;
-use turnpike_model::tags::Tag;
 
 /// Maximum number of pages for one stage.
 const MAX_METHODS: usize = 1000;
@@ -93,9 +92,7 @@ impl Deployed<'_> {
             Addresses::read(documents, self.api, self.stage)?
                 .choose(address)
                 .map_err(Error::bad_request)?;
-            let name = Tag::named(ADDRESS_TAG).map(|tag| tag.name);
-            let name = name.filter(|name| product.active_tags.contains(name));
-            product.tags.insert(name.unwrap_or(ADDRESS_TAG).to_owned(), address.to_owned());
+            product.tags.insert(ADDRESS_TAG.to_owned(), address.to_owned());
         }
         let (edit, mut result) = self.update_pages(documents, &mut product)?;
         (result["portalId"], result["portalProductId"]) = (json!(id), json!(product.id));

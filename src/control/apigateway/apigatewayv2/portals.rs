@@ -53,7 +53,7 @@ impl Target<'_> {
             tags: tagging::read(self.body)?,
             ..Portal::default()
         };
-        own_tags::admit_new(self.control, TagHolder::Portal, &portal.tags).await?;
+        own_tags::admit_new(self.control, TagHolder::Portal, &portal.tags)?;
         let edit = self.apply_to_portal(&mut portal)?;
         self.read(|documents| {
             room_in("An account", documents, &keys::portals(), "portals", MAX_PORTALS)

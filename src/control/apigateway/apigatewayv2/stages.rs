@@ -10,7 +10,6 @@ use crate::apigateway::{self, mappings, plan_stages};
 use crate::gateway_call::require;
 use crate::{mistakes, own_tags, rollout_end};
 use turnpike_catalog::{Documents, Edit, Stored, keys};
-use turnpike_control::Control;
 use turnpike_control::wire::{Answer, Error, Input, Members};
 use turnpike_model::http::{DEFAULT, Protocol, Stage};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
@@ -35,8 +34,7 @@ impl Target<'_> {
         };
         let mut stage = new(protocol, name, now);
         stage.tags = apigateway::tagging::read(self.body)?;
-        stage.active_tags =
-            own_tags::admit_new(self.control, TagHolder::stage(protocol), &stage.tags).await?;
+        own_tags::admit_new(self.control, TagHolder::stage(protocol), &stage.tags)?;
         apply(protocol, &mut stage, self.body)?;
         stage.history.add(None, stage.deployment.as_ref(), now, &self.call.caller());
         let key = keys::api_stage(api, &stage.name);
@@ -83,7 +81,7 @@ impl Target<'_> {
             let found = find_stage(documents, api, name)?;
             let mut changed = shown(&found.value);
             apply(find_api(documents, api)?.value.protocol, &mut changed, self.body)?;
-            changed = rolled_out(self.control, &found.value, &changed);
+            changed = rolled_out(&found.value, &changed);
             route_settings::check_routes(documents, api, self.body)?;
             let mut edit = match found.value.served() == changed.served() {
                 true => Edit::new(),
@@ -203,7 +201,6 @@ pub(super) fn new(protocol: Protocol, name: StageName, now: i64) -> Stage {
         access_log: None,
         client_certificate_id: None,
         tags: Default::default(),
-        active_tags: Default::default(),
         history: Default::default(),
         is_managed: false,
     }
@@ -217,7 +214,7 @@ pub(super) fn shown(stage: &Stage) -> Stage {
 
 /// The stage after a client has changed what it saw to `wanted`: where the stage's tag says so, a
 /// new deployment is rolled out, and the old one is served meanwhile.
-pub(super) fn rolled_out(control: &Control, stage: &Stage, wanted: &Stage) -> Stage {
+pub(super) fn rolled_out(stage: &Stage, wanted: &Stage) -> Stage {
     let before = stage.served();
     let mut after = Served { canary: before.shown().canary, ..wanted.served() };
     if after.deployment != before.shown().deployment {
@@ -225,7 +222,7 @@ pub(super) fn rolled_out(control: &Control, stage: &Stage, wanted: &Stage) -> St
         after.canary = None;
     }
     let Served { deployment, canary, variables } =
-        before.changed(after, turnpike_rollouts::rolls_out(&control.catalog, wanted));
+        before.changed(after, turnpike_rollouts::rolls_out(wanted));
     Stage { deployment, canary, variables, ..wanted.clone() }
 }
 

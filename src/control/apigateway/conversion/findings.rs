@@ -6,7 +6,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use turnpike_model::http::FEATURES_TAG;
-use turnpike_model::tags::{CORS_TAG, Tag};
+use turnpike_model::tags::CORS_TAG;
 use turnpike_model::transparent::{DEPENDENT_TAGS, TRANSPARENT_TAG};
 
 /// The place of findings about the whole API.
@@ -77,5 +77,5 @@ impl Findings {
 /// Whether a tag has a meaning for only one type of API, so that a conversion drops it.
 pub(super) fn is_of_one_type(key: &str) -> bool {
     let mut all = [FEATURES_TAG, CORS_TAG, TRANSPARENT_TAG].into_iter().chain(DEPENDENT_TAGS);
-    Tag::named(key).is_some_and(|tag| all.any(|name| name == tag.key()))
+    all.any(|name| name == key)
 }

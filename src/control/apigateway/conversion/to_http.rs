@@ -41,6 +41,7 @@ pub(super) fn convert(
         findings.keep(&place, new)
     });
     let new = Snapshot {
+        closures: Vec::new(),
         authorizers: authorizers.collect(),
         api: settings(source, findings),
         routes: Vec::new(),

@@ -29,7 +29,14 @@ fn try_import(bytes: &[u8]) -> Option<Source> {
     }));
     let (routes, integrations, authorizers, models) = Default::default();
     let api = api.expect("an API");
-    let empty = turnpike_model::http::Snapshot { api, routes, integrations, authorizers, models };
+    let empty = turnpike_model::http::Snapshot {
+        api,
+        routes,
+        integrations,
+        authorizers,
+        models,
+        closures: Vec::new(),
+    };
     let resources = read.paths.into_iter().map(|(path, methods)| rest::SnapshotResource {
         id: ResourceId::new(path.as_str()),
         path,

@@ -11,7 +11,7 @@ use turnpike_control::wire::{self, Answer};
 use turnpike_model::annotations::Annotations;
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::rest::Served;
-use turnpike_model::tags::{self, ActiveTags, TagHolder, Tagged};
+use turnpike_model::tags::{self, TagHolder, Tagged};
 
 /// Maximum number of mistakes in a response.
 const MAX_LISTED: usize = 200;
@@ -131,7 +131,6 @@ impl<'a> Search<'a> {
     /// API keys are left out, because there may be a million of them.
     fn run(&mut self) -> Result<(), Error> {
         self.search_apis()?;
-        let none = ActiveTags::default();
         for plan in self.list(&keys::usage_plans())? {
             let resource =
                 Searched::new(format!("usage plan {} ({})", plan.name, plan.id), plan.id.as_str());
@@ -139,7 +138,7 @@ impl<'a> Search<'a> {
         }
         for portal in self.list(&keys::portals())? {
             let resource = Searched::new(format!("portal {}", portal.id), portal.id.as_str());
-            self.tags(&resource, TagHolder::Portal, &(&portal.tags, &none));
+            self.tags(&resource, TagHolder::Portal, &portal.tags);
         }
         for product in self.list(&keys::portal_products())? {
             let resource = Searched::new(
@@ -151,11 +150,11 @@ impl<'a> Search<'a> {
         for group in self.list(&keys::target_groups())? {
             let Some(tags) = self.catalog.get(&keys::balancer_tags(&group.arn))? else { continue };
             let resource = Searched::new(format!("target group {}", group.name), &group.name);
-            self.tags(&resource, TagHolder::Pool, &(&tags.value, &none));
+            self.tags(&resource, TagHolder::Pool, &tags.value);
         }
         for domain in self.list(&keys::domain_names())? {
             let resource = Searched::new(format!("domain name {}", domain.name), &domain.name);
-            self.tags(&resource, TagHolder::Other, &(&domain.tags, &none));
+            self.tags(&resource, TagHolder::Other, &domain.tags);
             self.add(&resource, domain_names::flaws(self.catalog, &domain));
         }
         Ok(())
@@ -203,7 +202,7 @@ impl<'a> Search<'a> {
     }
 
     fn tags(&mut self, resource: &Searched, holder: TagHolder, of: &impl Tagged) {
-        let (stored, active) = of.stored_tags();
+        let stored = of.tags();
         let stack = stored.get(STACK_TAG).map(String::as_str);
         let in_groups = |name| {
             let groups = stack.into_iter().chain(resource.api.as_ref().map(ApiId::as_str));
@@ -214,7 +213,7 @@ impl<'a> Search<'a> {
                 self.acting.extend(in_groups(tag.name));
             }
         }
-        for found in tags::mistakes(holder, stored, active) {
+        for found in tags::mistakes(holder, stored) {
             let mistake = resource.with((found.problem, found.remedy));
             match found.misplaced {
                 Some(tag) => self.misplaced.push((mistake, in_groups(tag.name).collect())),

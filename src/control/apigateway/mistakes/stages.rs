@@ -49,10 +49,12 @@ pub(crate) fn warn_of_stage(control: &Control, api: &ApiId, name: &StageName) {
 /// Repeats the warning about a tag that was meant to start rollouts, because without that tag, a
 /// deployment gets all requests at once.
 fn warn_of_rollout_tag(control: &Control, stage: &impl Tagged) {
-    let (stored, active) = stage.stored_tags();
     // Every type of stage can have the tag.
-    for mistake in tags::mistakes(TagHolder::RestStage, stored, active) {
-        if [&mistake.key, &mistake.remedy].iter().any(|it| it.contains(rest::ROLLOUT_TAG)) {
+    for mistake in tags::mistakes(TagHolder::RestStage, stage.tags()) {
+        if [&mistake.key, &mistake.remedy]
+            .iter()
+            .any(|it| it.contains(&rest::ROLLOUT_TAG[tags::PREFIX.len()..]))
+        {
             control.warn_of_mistake(&mistake.problem, &mistake.remedy);
         }
     }

@@ -19,7 +19,6 @@ use turnpike_model::portal_site::{
     StageAddress,
 };
 use turnpike_model::rest::{Strings, Verb};
-use turnpike_model::tags;
 use turnpike_reference::Reference;
 
 /// The section of endpoints that have no tag.
@@ -106,8 +105,7 @@ impl Draft {
         });
         let Some(product) = product else { return Ok(None) };
         let product = product.read()?;
-        let tags = tags::acting(&product);
-        let Product { id, name, description, order, .. } = product;
+        let Product { id, name, description, order, tags, .. } = product;
         let (mut pages, mut wanted): (Vec<ProductPage>, Vec<EndpointPage>) =
             (decode(&pages)?, decode(&endpoints)?);
         pages.sort_by(|a, b| a.title.cmp(&b.title));

@@ -20,7 +20,7 @@ use turnpike_control::Control;
 use turnpike_control::tag_limits::MAX_VALUE;
 use turnpike_control::wire::{Call, Error};
 use turnpike_model::rest::Strings;
-use turnpike_model::tags::{ActiveTags, CORS_TAG, PREFLIGHTS_OPEN, PREFLIGHTS_TAG, TagHolder};
+use turnpike_model::tags::{CORS_TAG, PREFLIGHTS_OPEN, PREFLIGHTS_TAG, TagHolder};
 
 /// The parameter that names a [`Keeping`].
 const KEEP: &str = "turnpike-keep";
@@ -77,22 +77,16 @@ impl CommandParameters {
                 )));
             }
             let tags = Strings::from([(CORS_TAG.to_owned(), origins)]);
-            own_tags::admit_new(control, holder, &tags).await?;
+            own_tags::admit_new(control, holder, &tags)?;
         }
         let opens_preflights = call.non_empty("turnpike-preflights").is_some();
         Ok(Some(Self { keeping, cors, opens_preflights, is_previewed }))
     }
 
     /// Gives an API the tag that opens preflight requests, if it needs the tag and has no value for it.
-    pub(crate) fn open_preflights(
-        &self,
-        is_needed: bool,
-        tags: &mut Strings,
-        active: &mut ActiveTags,
-    ) {
+    pub(crate) fn open_preflights(&self, is_needed: bool, tags: &mut Strings) {
         if self.opens_preflights && is_needed && !tags.contains_key(PREFLIGHTS_TAG) {
             tags.insert(PREFLIGHTS_TAG.to_owned(), PREFLIGHTS_OPEN.to_owned());
-            active.insert(PREFLIGHTS_TAG);
         }
     }
 }

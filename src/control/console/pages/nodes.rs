@@ -73,7 +73,7 @@ pub(super) async fn show(visit: &Visit) -> Result<Page<'_>> {
     }));
     let name = format!("turnpike-{}.backup", &view::stamp(visit.host.now())[..10]);
     let backup = format!(
-        "turnpike CreateBackup GET /_turnpike/cluster/backup?maxFormat=3 | turnpike cluster backup {name}"
+        "turnpike CreateBackup GET /_turnpike/cluster/backup | turnpike cluster backup {name}"
     );
     let backup = Form::new("backup", "Download backup", &backup);
     page.primary(backup.about("The backup contains all replicated cluster data.").download(&name));

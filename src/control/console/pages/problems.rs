@@ -74,7 +74,9 @@ pub(super) fn change(change: &Value) -> Markup {
 /// The label and the address of the page that shows more.
 fn link(problem: &Value) -> Option<(&'static str, &'static str)> {
     Some(match problem.str("kind") {
-        "failing-stage" => ("See the failed requests", "/requests?api={api}&stage={stage}"),
+        "closed-routes" | "failing-stage" => {
+            ("See the failed requests", "/requests?api={api}&stage={stage}")
+        }
         "held-rollout" => ("Open the rollout", "/stages/{api}/{stage}%2FCanary"),
         // Only a declared pool has a command, and a page.
         "unhealthy-target" if problem["command"].is_string() => {
@@ -83,7 +85,7 @@ fn link(problem: &Value) -> Option<(&'static str, &'static str)> {
         "unhealthy-target" | "certificate-file" => return None,
         "domain-certificate" => ("See the certificates", "/certificates"),
         "client-certificate" => ("See the client certificates", "/client-certificates"),
-        "unenforced-rule" => ("See the web ACLs", "/web-acls"),
+        "invalid-web-acl" | "unenforced-rule" => ("See the web ACLs", "/web-acls"),
         "ignored-setting" => ("Review the warnings", "/warnings"),
         _ => ("See the nodes", "/nodes"),
     })

@@ -12,7 +12,7 @@ use crate::report::Level;
 use crate::run::Run;
 use turnpike_model::json::{items, items_mut, take, text};
 use turnpike_model::waf::{EDITION, Edition, Kind, Referenced, Resource};
-use turnpike_waf::{Unenforced, check, managed_uses, outdated_patterns};
+use turnpike_waf::{Unenforced, check, managed_uses};
 
 /// The settings that the cluster does not store.
 const SETTINGS: [&str; 3] = ["DataProtectionConfig", "MonetizationConfig", "AnalyticsConfig"];
@@ -52,13 +52,13 @@ pub(super) fn keep_enforceable(
             .cloned()
             .unwrap_or_default(),
     };
-    if state.is_object()
-        && state[EDITION].is_null()
-        && edition.is_some()
-        && outdated_patterns(&resource) > 0
-    {
-        let message = "Some patterns had Rust's syntax at the source, and now have PCRE's meaning.";
-        item.report(Level::Warning, message, "Review them (docs/web-acls.md#patterns).");
+    if state.is_object() && state[EDITION].is_null() {
+        let message = "The source has closed this resource until it is reviewed. The copy is open.";
+        item.report(
+            Level::Warning,
+            message,
+            "Review its rules and patterns (docs/upgrading.md#closed-routes).",
+        );
     }
     let mut resource = resource.with_edition(edition);
     if item.source["Rules"].is_array() {

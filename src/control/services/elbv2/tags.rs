@@ -16,7 +16,7 @@ use turnpike_control::wire::query::Form;
 use turnpike_control::wire::typed::tag_list;
 use turnpike_model::balancer::{POOL_TAG_PREFIX, PoolSettings, ResourceKind, ResourceName};
 use turnpike_model::rest::Strings;
-use turnpike_model::tags::{self, ActiveTags, TagHolder};
+use turnpike_model::tags::{self, TagHolder};
 
 const RULES: TagRules = TagRules {
     invalid: Error::validation,
@@ -59,7 +59,7 @@ impl Target<'_> {
     pub(super) fn check_pool_settings(&self) -> Result<(), Error> {
         let added = changes(self.form)?.added;
         PoolSettings::of_tags(&added).map_err(Error::validation)?;
-        for mistake in tags::mistakes(TagHolder::Pool, &added, &ActiveTags::default()) {
+        for mistake in tags::mistakes(TagHolder::Pool, &added) {
             // A stack gives its tags to all of its resources.
             if mistake.misplaced.is_none() {
                 self.context.control.warn_of_mistake(&mistake.problem, &mistake.remedy);

@@ -1,16 +1,14 @@
 //! Associations of stages with web ACLs.
 //!
-//! A node of 0.2.0 deletes a stage without its association, so an association applies only while
-//! its stage exists.
+//! An association applies only while its stage exists.
 
 use serde_json::{Value, json};
 
 use super::documents::{self, key};
 use super::errors::{in_use, invalid, not_found};
 use super::{Output, Target};
-use turnpike_catalog::{Documents, Edit, Feature, Key, Stored, keys};
+use turnpike_catalog::{Documents, Edit, Key, Stored, keys};
 use turnpike_control::wire::Error;
-use turnpike_control::wire::aws_json::told;
 use turnpike_model::arn::{self, Taggable};
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::rest::Strings;
@@ -119,8 +117,6 @@ impl Target<'_> {
     /// Replaces the stage's web ACL, if it has one.
     pub(super) async fn associate(&self) -> Output {
         let (stage, arn) = (self.stage()?, self.input.required::<String>("WebACLArn")?);
-        let supported = self.catalog.require(Feature::WEB_ACLS).await;
-        supported.map_err(|missing| told("WAFInvalidOperationException", missing))?;
         let nodes = self.nodes().await;
         self.change(|| {
             let (found, (edit, _)) = (self.find(Kind::WebAcl, &arn)?, self.association(&stage)?);

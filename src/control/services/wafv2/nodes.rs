@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use turnpike_catalog::{Catalog, Feature, MissingFeature};
+use turnpike_catalog::Catalog;
 use turnpike_cluster::{Cluster, Message, NodeId};
 
 use turnpike_model::waf::Edition;
@@ -45,18 +45,15 @@ pub(super) fn serve(cluster: &Cluster, geo: Arc<Geo>) {
 #[derive(Default)]
 pub(super) struct Nodes {
     pub(super) current: Vec<(NodeId, Abilities)>,
-    /// The members whose release cannot evaluate all rules, whether they respond or not.
-    pub(super) missing: Option<MissingFeature>,
 }
 
 impl Nodes {
     pub(super) async fn ask(catalog: &Catalog, geo: &Geo) -> Self {
         let cluster = catalog.cluster();
-        let missing = catalog.require(Feature::MANAGED_RULES).await.err();
         let replies = cluster.ask_each(&cluster.other_ids(), &GetAbilities, TIMEOUT).await;
         let mut current = replies.read(|json| serde_json::from_str(&json).ok()).found;
         current.insert(0, (cluster.id(), Abilities::own(geo)));
-        Self { current, missing }
+        Self { current }
     }
 
     fn without_geo(&self) -> Option<NodeId> {
@@ -66,9 +63,6 @@ impl Nodes {
     /// The edition of a definition that is saved now. One node must not weaken a definition that had
     /// a `previous` edition.
     pub(super) fn edition(&self, previous: Option<Edition>) -> Option<Edition> {
-        if self.missing.is_some() {
-            return previous;
-        }
         let signatures = self.current.iter().map(|(_, it)| it.signatures).min()?;
         let keeps_geo = previous.is_some_and(|it| it.has_geo)
             && self.current.iter().any(|(_, it)| it.geo.built.is_some());
@@ -77,10 +71,9 @@ impl Nodes {
 
     /// The remedy for a rule, as a sentence.
     pub(super) fn remedy(&self, rule: &Unenforced) -> Option<String> {
-        Some(match (&self.missing, self.without_geo()) {
+        Some(match self.without_geo() {
             _ if !rule.needs_geo && !rule.counts => return None,
-            (Some(missing), _) => missing.to_string(),
-            (_, Some(node)) if rule.needs_geo => format!(
+            Some(node) if rule.needs_geo => format!(
                 "Node {node} has no geo database; start all nodes with `--geo-database FILE`."
             ),
             _ => "To enforce stored rules, update the resource that contains them.".to_owned(),

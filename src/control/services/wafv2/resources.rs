@@ -121,7 +121,11 @@ impl Target<'_> {
             let mut known = old.replaced.clone().into_iter().chain([(digest(old), old.edition())]);
             if let Some((_, edition)) = known.find(|(known, _)| *known == digest(&new)) {
                 let restored = Resource { replaced: None, ..new.with_edition(edition) };
-                return self.report(&restored).map(|_| restored);
+                // Without an edition, the resource is closed again, and the rollback must still succeed.
+                if edition.is_some() {
+                    self.report(&restored)?;
+                }
+                return Ok(restored);
             }
         }
         let edition = nodes.edition(old.edition());

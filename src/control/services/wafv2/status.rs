@@ -3,10 +3,8 @@
 use futures_util::future::LocalBoxFuture;
 use serde_json::{Value, json};
 
-use super::kinds::noun;
 use super::nodes::Nodes;
 use super::{State, associations, documents};
-use turnpike_catalog::{Catalog, Feature};
 use turnpike_control::Control;
 use turnpike_control::wire::{Answer, Error};
 use turnpike_model::waf::Kind;
@@ -39,7 +37,6 @@ pub fn status(control: &Control) -> LocalBoxFuture<'_, Result<Answer, Error>> {
                 "error": report.err().map(|why| why.to_string()),
             }));
         }
-        let outdated = catalog.require(Feature::WEB_ACLS).await.err().map(|it| it.nodes());
         let nodes = Nodes::ask(catalog, &state.activity.geo).await;
         let databases = nodes
             .current
@@ -47,27 +44,8 @@ pub fn status(control: &Control) -> LocalBoxFuture<'_, Result<Answer, Error>> {
             .map(|(node, it)| json!({"node": node, "built": it.geo.built, "error": it.geo.error}));
         let status = json!({
             "webAcls": shown,
-            "outdatedNodes": outdated.unwrap_or_default(),
-            "outdatedPatterns": outdated_patterns(catalog)?,
             "geoDatabases": Value::from_iter(databases),
-            "earlierNodes": nodes.missing.map(|it| it.nodes()).unwrap_or_default(),
         });
         Ok(Answer::json(200, status))
     })
-}
-
-/// Patterns may contain secrets, so they are only counted.
-fn outdated_patterns(catalog: &Catalog) -> Result<Vec<Value>, Error> {
-    let mut all = Vec::new();
-    for kind in [Kind::WebAcl, Kind::RuleGroup, Kind::RegexPatternSet] {
-        for document in documents::all(catalog, kind) {
-            let resource = document.read()?;
-            let count = turnpike_waf::outdated_patterns(&resource);
-            all.extend(
-                (count > 0)
-                    .then(|| json!({"type": noun(kind), "name": resource.name, "patterns": count})),
-            );
-        }
-    }
-    Ok(all)
 }

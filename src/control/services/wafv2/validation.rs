@@ -7,12 +7,12 @@ use super::errors::{invalid, over_limit, rejected};
 use super::kinds::noun;
 use super::nodes::Nodes;
 use super::{Output, Target, members, show};
-use turnpike_catalog::Document;
+use turnpike_catalog::{Document, migrations};
 use turnpike_control::NO_EFFECT;
 use turnpike_control::wire::Error;
 use turnpike_model::json::items;
 use turnpike_model::waf::{Kind, Resource};
-use turnpike_waf::{Report, Unenforced, check, has_foreign_pattern, managed_uses};
+use turnpike_waf::{Report, Unenforced, check, managed_uses};
 
 /// Maximum size of a stored resource, in bytes. An IP set of 10,000 IPv6 blocks takes half of it.
 const MAX_SIZE: usize = 1 << 20;
@@ -47,11 +47,7 @@ impl Target<'_> {
                 invalid(message)
             })?;
         }
-        if has_foreign_pattern(resource) {
-            let message = "A RegexString is invalid: expected the syntax of PCRE.";
-            self.context
-                .tolerate("a pattern that is valid in Rust but not in PCRE", || invalid(message))?;
-        }
+        migrations::check_labels(resource).map_err(invalid)?;
         for used in managed_uses(resource).iter().filter(|it| !it.unknown_overrides.is_empty()) {
             self.context.control.warn(format!(
                 "{NO_EFFECT}the managed group of the rule {} has no rule {:.500}. \
@@ -81,8 +77,12 @@ impl Target<'_> {
                     false => Ok(documents::by_id(self.catalog, kind, id)?.map(|found| found.value)),
                 })?;
             let context = format!("The change would break the {} {}: ", noun(user.kind), user.name);
-
-            check(&user, &referenced).map_err(|why| rejected(&context, &why))?;
+            // Resources that are both invalid could otherwise never be repaired one after the other.
+            if let Err(why) = check(&user, &referenced)
+                && self.report(&user).is_ok()
+            {
+                return Err(rejected(&context, &why));
+            }
         }
         Ok(())
     }

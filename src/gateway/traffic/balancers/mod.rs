@@ -160,7 +160,6 @@ impl Balancers {
         let key = keys::balancer_tags(&document.arn);
         let tags = self.0.catalog.read(|it| it.get(&key)).map_err(|error| error.to_string());
         let tags = tags.map(|found| found.map(|it| it.value).unwrap_or_default());
-        // An earlier release has stored tags without checking them.
         let settings = tags.and_then(|tags| PoolSettings::of_tags(&tags)).unwrap_or_else(|error| {
             tracing::warn!(pool = document.name, error, "a pool keeps its default settings");
             PoolSettings::default()

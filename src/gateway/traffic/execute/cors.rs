@@ -3,12 +3,11 @@
 
 use http::StatusCode;
 
+use super::function_url;
 use super::state::{Context, Located, Outcome, Routed};
-use super::{Backends, function_url};
 use crate::stage::{CompiledCors, CompiledMethod, TargetKind};
 use turnpike_http::{Body, Headers, Reply};
 use turnpike_mapping::query::Query;
-use turnpike_model::rest::behavior::{BehaviorVersion, Difference};
 use turnpike_model::rest::{AuthorizationType, Verb};
 
 /// The letters of the headers and query parameters by which frameworks let a request choose another
@@ -18,20 +17,16 @@ const METHOD_OVERRIDES: [&str; 5] =
 
 /// The response to a preflight request that no route takes.
 #[inline]
-pub(super) fn preflight(
-    located: &Located,
-    backends: &Backends,
-    outcome: &mut Outcome,
-) -> Option<Reply> {
+pub(super) fn preflight(located: &Located, outcome: &mut Outcome) -> Option<Reply> {
     let deployed = located.stage.deployed(located.side);
     deployed.cors.as_ref().filter(|_| CompiledCors::is_preflight(&located.request))?;
     if outcome.context().kind.is_function_url() {
-        return function_url::preflight(&backends.lambda, outcome);
+        return Some(function_url::preflight(outcome));
     }
     // Only an HTTP API without Turnpike's tag follows AWS, where a route takes precedence.
     if let Some(api) = deployed.http.as_ref().filter(|_| deployed.open_preflights.is_none())
         && let Some(found) = api.find(&located.path, "OPTIONS")
-        && takes_preflights(found.method, deployed.behavior)
+        && takes_preflights(found.method)
     {
         return None;
     }
@@ -44,7 +39,7 @@ pub(super) fn preflight(
 /// Returns `true` if a matching route handles preflight requests, as every route does on AWS. The
 /// exception is a public `ANY` or `$default` route that uses features of REST APIs: a preflight
 /// request has no API key, parameters or body, so the route would reject it.
-fn takes_preflights(route: &CompiledMethod, behavior: BehaviorVersion) -> bool {
+fn takes_preflights(route: &CompiledMethod) -> bool {
     let Some(target) = route.target() else { return false };
     let has_rest_features = route.api_key_required
         || !route.required.is_empty()
@@ -52,7 +47,7 @@ fn takes_preflights(route: &CompiledMethod, behavior: BehaviorVersion) -> bool {
         || matches!(target.kind, TargetKind::Templates);
     route.verb == Verb::Options
         || route.authorization != AuthorizationType::None
-        || behavior.has(Difference::Preflights) && !has_rest_features
+        || !has_rest_features
 }
 
 /// Whether a request is a preflight that needs no API key. Anyone can imitate a preflight, so it must

@@ -17,7 +17,6 @@ use crate::stage::{CompiledGatewayResponse, TargetKind, accepted};
 use turnpike_http::{Body, FieldValue, Headers, Known, Reply};
 use turnpike_mapping::parameters::Source;
 use turnpike_model::rest::GatewayResponseType;
-use turnpike_model::rest::behavior::Difference;
 
 /// A refusal with the status and the message that its kind of API has. Phases use those of REST APIs;
 /// HTTP APIs say less (docs/internals/aws/http-apis.md#errors).
@@ -25,7 +24,7 @@ pub(super) fn reword(refusal: Refusal, context: &Context) -> Refusal {
     use GatewayResponseType as Type;
     if !context.kind.is_http() {
         return refusal;
-    } else if context.kind.follows_lambda() {
+    } else if context.kind.is_function_url() {
         return function_url::reword(refusal);
     }
     if let Some(limit) = transparent::exceeded_limit(&refusal, context) {
@@ -43,11 +42,7 @@ pub(super) fn reword(refusal: Refusal, context: &Context) -> Refusal {
         (Some(Type::IntegrationFailure), Some(TargetKind::Function(_))) => {
             StatusCode::INTERNAL_SERVER_ERROR
         }
-        _ if refusal.is_network_failure()
-            && context.behavior().has(Difference::UnavailableStatus) =>
-        {
-            StatusCode::SERVICE_UNAVAILABLE
-        }
+        _ if refusal.is_network_failure() => StatusCode::SERVICE_UNAVAILABLE,
         (Some(Type::IntegrationFailure), _) => StatusCode::BAD_GATEWAY,
         _ => refusal.status,
     };
@@ -65,7 +60,7 @@ pub(super) fn render(refusal: &Refusal, context: &Context) -> Reply {
         let body = Body::Whole(custom.body.clone());
         return Reply { status: custom.status, headers: custom.headers(), body };
     }
-    if context.kind.follows_lambda() {
+    if context.kind.is_function_url() {
         return function_url::render(refusal);
     } else if context.kind.is_http() {
         let mut headers = Headers::default();

@@ -20,7 +20,7 @@ const MAX_CONNECTION_OPTIONS: usize = 16;
 /// Renames and drops headers as AWS does, and adds a content type if a mapping gave none.
 pub(super) fn finish(mapped: Mapped, outcome: &mut Outcome) -> Reply {
     let mut headers = Headers::default();
-    if outcome.context().kind.follows_lambda() {
+    if outcome.context().kind.is_function_url() {
         headers.append_prefixed_from(&mapped.headers, |name| {
             match function_url::is_renamed(name) {
                 true => Some(REMAPPED),

@@ -307,7 +307,7 @@ impl Execute {
                 located = Box::pin(caller_side::choose(located, &self.backends, outcome)).await?;
             }
         }
-        if let Some(reply) = cors::preflight(&located, &self.backends, outcome) {
+        if let Some(reply) = cors::preflight(&located, outcome) {
             return Ok(reply);
         }
         let routed = route::find(located, outcome)?;

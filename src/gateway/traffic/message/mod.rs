@@ -19,7 +19,7 @@ use turnpike_http::{Body, Headers, Known, RequestUri};
 
 pub use members::members;
 pub use refusal::{Details, Refusal};
-pub use tls_client::{ClientCertificate, DescribedCertificate, TlsClient};
+pub use tls_client::{ClientCertificate, TlsClient};
 pub use turnpike_http::server::Via;
 
 /// A request: its body, and its head, which everything that reads the request shares.

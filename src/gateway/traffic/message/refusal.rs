@@ -9,7 +9,6 @@ use http::StatusCode;
 
 use turnpike_http::BodyError;
 use turnpike_model::rest::GatewayResponseType;
-use turnpike_model::rest::behavior::BehaviorVersion;
 use turnpike_observe::failures::{Cause, ResponseType};
 use turnpike_waf::CustomResponse;
 
@@ -23,7 +22,7 @@ struct Origin {
     cause: Option<Cause>,
     is_caused_by_cluster: bool,
     backend: Option<String>,
-    stage: Option<([String; 2], BehaviorVersion)>,
+    stage: Option<[String; 2]>,
     logged: Option<String>,
     custom: Option<Arc<CustomResponse>>,
     body_limit: Option<u64>,
@@ -145,19 +144,14 @@ impl Refusal {
     /// Attributes a refusal to a stage that the request has not entered. Such a request is not in
     /// the stage's logs.
     #[cold]
-    pub(crate) fn at_stage(mut self, api: &str, stage: &str, behavior: BehaviorVersion) -> Self {
-        self.0.1.stage = Some(([api.to_owned(), stage.to_owned()], behavior));
+    pub(crate) fn at_stage(mut self, api: &str, stage: &str) -> Self {
+        self.0.1.stage = Some([api.to_owned(), stage.to_owned()]);
         self
     }
 
     /// The API's ID and the stage's name from [`Self::at_stage`].
     pub(crate) fn stage(&self) -> Option<[&str; 2]> {
-        self.0.1.stage.as_ref().map(|(names, _)| names.each_ref().map(String::as_str))
-    }
-
-    /// The stage's behavior version from [`Self::at_stage`].
-    pub(crate) fn behavior(&self) -> Option<BehaviorVersion> {
-        self.0.1.stage.as_ref().map(|(_, behavior)| *behavior)
+        self.0.1.stage.as_ref().map(|names| names.each_ref().map(String::as_str))
     }
 
     /// The type of the response, for metrics and traces.

@@ -10,7 +10,6 @@ use time::format_description::BorrowedFormatItem;
 use time::macros::format_description;
 
 use turnpike_identity::certificate::{Facts, decimal_serial};
-use turnpike_model::rest::behavior::{BehaviorVersion, Difference};
 
 /// Length of a line of PEM, in characters.
 const LINE: usize = 64;
@@ -106,50 +105,19 @@ impl ClientCertificate {
         u64::try_from(self.facts.not_after).unwrap_or_default() < at.as_secs()
     }
 
-    /// The certificate in the format of a behavior version.
-    pub fn described(&self, behavior: BehaviorVersion) -> DescribedCertificate<'_> {
-        let is_as_at_aws = behavior.has(Difference::CertificateFormat);
-        DescribedCertificate { certificate: self, is_as_at_aws }
-    }
-}
-
-/// A caller's certificate, as `$context.identity.clientCert` describes it.
-#[derive(Clone, Copy)]
-pub struct DescribedCertificate<'a> {
-    certificate: &'a ClientCertificate,
-    is_as_at_aws: bool,
-}
-
-impl<'a> DescribedCertificate<'a> {
     /// A member of `$context.identity.clientCert`.
-    pub fn member(self, name: &str) -> Option<Cow<'a, str>> {
-        let ClientCertificate { pem, facts, serial } = self.certificate;
-        let ordered = |name: &'a str| {
-            if self.is_as_at_aws { Cow::Borrowed(name) } else { Cow::Owned(reversed(name)) }
-        };
+    pub fn member(&self, name: &str) -> Option<Cow<'_, str>> {
+        let Self { pem, facts, serial } = self;
         Some(match name {
             "clientCertPem" => Cow::Borrowed(pem),
-            "subjectDN" => ordered(&facts.subject),
-            "issuerDN" => ordered(&facts.issuer),
-            "serialNumber" => Cow::Borrowed(if self.is_as_at_aws { serial } else { &facts.serial }),
+            "subjectDN" => Cow::Borrowed(&facts.subject),
+            "issuerDN" => Cow::Borrowed(&facts.issuer),
+            "serialNumber" => Cow::Borrowed(serial),
             "validity.notBefore" => Cow::Owned(written(facts.not_before)),
             "validity.notAfter" => Cow::Owned(written(facts.not_after)),
             _ => return None,
         })
     }
-}
-
-/// A distinguished name with its parts in the opposite order. A backslash escapes a comma.
-fn reversed(name: &str) -> String {
-    let mut is_escaped = false;
-    let is_separator = |sign: char| {
-        let separates = sign == ',' && !is_escaped;
-        is_escaped = sign == '\\' && !is_escaped;
-        separates
-    };
-    let mut parts: Vec<&str> = name.split(is_separator).collect();
-    parts.reverse();
-    parts.join(",")
 }
 
 fn written(seconds: i64) -> String {
@@ -164,18 +132,6 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_is_reversed_only_at_its_separators() {
-        for (name, expected) in [
-            ("", ""),
-            ("C=US,O=Shop+OU=x,CN=a", "CN=a,O=Shop+OU=x,C=US"),
-            (r"O=Shop\, Inc,CN=a", r"CN=a,O=Shop\, Inc"),
-            (r"O=Shop\\,CN=a", r"CN=a,O=Shop\\"),
-        ] {
-            assert_eq!(reversed(name), expected);
-        }
-    }
-
-    #[test]
     fn a_certificate_is_told_in_awss_members() {
         let mut parameters = CertificateParams::new(Vec::new()).expect("parameters");
         parameters.distinguished_name = rcgen::DistinguishedName::new();
@@ -187,9 +143,6 @@ mod tests {
         let made = parameters.self_signed(&key).expect("a certificate");
         let client = TlsClient::new(Some("api.example.com"), Some(made.der()));
         let certificate = client.certificate().expect("a certificate");
-        let earlier = certificate.described(BehaviorVersion::V0_2).member("serialNumber");
-        assert_eq!(earlier.as_deref(), Some("0a:ff"));
-        let certificate = certificate.described(BehaviorVersion::NEWEST);
         for (name, expected) in [
             ("clientCertPem", Some(made.pem().replace("\r\n", "\n"))),
             ("subjectDN", Some("CN=a client".to_owned())),

@@ -5,7 +5,6 @@ use std::collections::HashSet;
 use super::canary::Side;
 use super::directory::Directory;
 use turnpike_model::rest::Verb;
-use turnpike_model::rest::behavior::Difference;
 use turnpike_observe::failures::FailureCounters;
 use turnpike_observe::recorder::{Recorder, Subject};
 
@@ -26,32 +25,24 @@ impl Directory {
             for side in [Side::Base].into_iter().chain(stage.canary.as_ref().map(|_| Side::Canary))
             {
                 let labels = [stage.api.to_string(), side.counted(&stage.name).to_string()];
-                let has_unrouted = stage.deployed(side).behavior.has(Difference::UnroutedLabels);
-                sides.push((labels, has_unrouted, stage.metrics(side).is_idle()));
+                sides.push((labels, stage.metrics(side).is_idle()));
             }
         }
-        let kept =
-            sides.iter().filter(|(it, _, is_idle)| *is_idle && previous.sides.contains_key(it));
+        let kept = sides.iter().filter(|(it, is_idle)| *is_idle && previous.sides.contains(it));
         let (mut room, mut late) = (MAX_IDLE.saturating_sub(kept.count()), HashSet::new());
-        for (labels, has_unrouted, is_idle) in sides {
-            let known = previous.sides.get(&labels);
-            if known.is_none() && is_idle {
+        for (labels, is_idle) in sides {
+            let is_new = !previous.sides.contains(&labels);
+            if is_new && is_idle {
                 exported.has_omitted |= room == 0;
                 let Some(left) = room.checked_sub(1) else { continue };
                 room = left;
-            } else if known.is_none() && previous.has_omitted {
+            } else if is_new && previous.has_omitted {
                 late.insert(labels.clone());
             }
-            if known != Some(&has_unrouted) {
-                let (counters, names) =
-                    (FailureCounters::default(), labels.each_ref().map(String::as_str));
-                if has_unrouted {
-                    counters.register(names)
-                } else {
-                    counters.register_causes(names)
-                }
+            if is_new {
+                FailureCounters::default().register(labels.each_ref().map(String::as_str));
             }
-            exported.sides.insert(labels, has_unrouted);
+            exported.sides.insert(labels);
         }
         recorder.show_as_zero(late);
     }

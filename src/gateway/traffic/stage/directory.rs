@@ -1,6 +1,6 @@
 //! Finds stages by API and name, and custom domain names by host, without a lock.
 
-use std::collections::HashMap;
+use std::collections::HashSet;
 use std::hash::BuildHasher;
 use std::sync::Arc;
 
@@ -33,8 +33,8 @@ pub struct Directory {
 /// replaces its metrics.
 #[derive(Default)]
 pub(super) struct Exported {
-    /// The labels of each side, and whether it has a counter of unrouted requests.
-    pub(super) sides: HashMap<[String; 2], bool>,
+    /// The labels of each side.
+    pub(super) sides: HashSet<[String; 2]>,
     /// Whether the previous scrape has left out an idle stage.
     pub(super) has_omitted: bool,
 }

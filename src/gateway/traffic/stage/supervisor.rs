@@ -111,7 +111,7 @@ impl StageSupervisor {
         if others.iter().any(|key| keys::is_waf(key)) {
             self.compile_all(self.web_acls.reload(&self.catalog)).await;
         }
-        let (throttling, origins) = (keys::throttling(), keys::origins());
+        let throttling = keys::throttling();
         for &key in &others {
             let stage = keys::parse_stage(key).or_else(|| keys::parse_api_stage(key));
             if let Some((api, stage)) = stage {
@@ -125,9 +125,7 @@ impl StageSupervisor {
                 self.refresh_certificate(id).await;
             } else if key.starts_with(keys::parameters::<()>().as_str()) {
                 self.refresh_credential(key).await;
-            } else if key == origins.as_str()
-                || key == throttling.as_str() && self.throttles.reload(&self.catalog)
-            {
+            } else if key == throttling.as_str() && self.throttles.reload(&self.catalog) {
                 self.compile_all(self.actors.keys().cloned().collect::<Vec<_>>()).await;
             }
         }

@@ -19,7 +19,6 @@ use turnpike_http::{Headers, RequestUri};
 use turnpike_model::connection::ConnectionId;
 use turnpike_model::http::{self as second, RouteSettings};
 use turnpike_model::id::{ApiId, DeploymentId};
-use turnpike_model::rest::behavior::BehaviorVersion;
 use turnpike_model::rest::{
     ApiKeySource, Canary, Flushes, MethodSetting, STICKY_TAG, Snapshot, Stage, Strings, Trial,
 };
@@ -60,7 +59,6 @@ impl Stages {
             stage,
             base: pick(&stage.deployment),
             canary: stage.canary.as_ref().map(|canary| pick(&canary.deployment)),
-            origin: BehaviorVersion::NEWEST,
             upstream: &self.upstream,
             identity: None,
             certificate: None,
@@ -85,7 +83,6 @@ impl Stages {
             stage,
             base: pick(&deployment),
             canary: stage.canary.as_ref().map(|canary| pick(&canary.deployment)),
-            origin: BehaviorVersion::NEWEST,
             upstream: &self.upstream,
             identity: None,
             certificate: None,

@@ -48,7 +48,7 @@ impl Throttles {
             }
         };
         if let Some(counter) = &self.counter {
-            counter.set_shared(scope == Some(ThrottleScope::Cluster));
+            counter.set_shared(scope == ThrottleScope::Cluster);
         }
         let limits = account.map(|account| (account.rate_limit, i64::from(account.burst_limit)));
         if limits == self.account().map(|bucket| (bucket.rate(), bucket.burst())) {

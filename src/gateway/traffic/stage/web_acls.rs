@@ -1,6 +1,6 @@
 //! Keeps a node's compiled web ACLs up to date, and knows the web ACL of each stage.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -45,6 +45,19 @@ impl WebAcls {
             );
         }
         all
+    }
+
+    /// The name, the error and the stages of each web ACL that does not compile, and that a stage has.
+    pub fn invalid(&self) -> Vec<(String, String, BTreeSet<String>)> {
+        let mut all = BTreeMap::<_, BTreeSet<_>>::new();
+        for ((api, stage), shared) in &self.state().by_stage {
+            if let Err(error) = &shared.compiled {
+                all.entry((shared.name.clone(), error.clone()))
+                    .or_default()
+                    .insert(format!("{api}/{stage}"));
+            }
+        }
+        all.into_iter().map(|((name, error), stages)| (name, error, stages)).collect()
     }
 
     /// The web ACL of a stage.

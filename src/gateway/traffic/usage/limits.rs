@@ -77,6 +77,5 @@ pub(crate) fn trial_plan(quota: turnpike_model::rest::Quota) -> UsagePlan {
         throttle: None,
         quota: Some(quota),
         tags: std::collections::BTreeMap::new(),
-        active_tags: Default::default(),
     }
 }

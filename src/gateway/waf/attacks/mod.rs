@@ -20,5 +20,4 @@ mod tests;
 pub(crate) use inspection::{Check, Parts};
 pub(crate) use signature::Signature;
 pub(crate) use values::Values;
-pub(crate) use version::RESPELLED;
 pub use version::{ManagedGroup, ManagedRule, Version};

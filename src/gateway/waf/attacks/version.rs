@@ -11,13 +11,8 @@ use super::signature::Signature;
 /// A released file must not change, because stored web ACLs refer to it. Add another one.
 pub(super) const FILES: [&str; 1] = [include_str!("version-1.toml")];
 
-/// A label as the first file misspells it, and as AWS spells it.
-pub(crate) const RESPELLED: (&str, &str) =
-    ("SQLiExtendedPatterns_URIPath", "SQLiExtendedPatterns_UriPath");
-
-static VERSIONS: LazyLock<[Version; FILES.len()]> = LazyLock::new(|| {
-    FILES.map(|it| toml::from_str(&it.replace(RESPELLED.0, RESPELLED.1)).expect("a tested file"))
-});
+static VERSIONS: LazyLock<[Version; FILES.len()]> =
+    LazyLock::new(|| FILES.map(|it| toml::from_str(it).expect("a tested file")));
 
 /// One version of all groups and signatures.
 #[derive(Deserialize)]

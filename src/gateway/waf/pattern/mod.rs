@@ -1,6 +1,5 @@
 //! Compiles regular expressions within the work budget of a call, and estimates their cost.
 
-mod legacy;
 mod pcre;
 
 use regex_automata::meta::Regex;
@@ -11,7 +10,7 @@ use turnpike_model::waf::Resource;
 use turnpike_model::work;
 
 use self::pcre::Error;
-use crate::definition::{Invalid, invalid, items, text};
+use crate::definition::{Invalid, edition, invalid, items, text};
 
 /// Maximum number of patterns in a set, as at AWS.
 const MAX_PATTERNS: usize = 10;
@@ -37,11 +36,10 @@ pub(crate) struct Pattern {
 }
 
 impl Pattern {
-    /// Compiles the `RegexString` of a statement or of a set's entry. `is_pcre` is false for a pattern
-    /// that 0.3.0 stored, which keeps its meaning.
-    pub(crate) fn new(holder: &Value, is_pcre: bool) -> Result<Self, Invalid> {
+    /// Compiles the `RegexString` of a statement or of a set's entry.
+    pub(crate) fn new(holder: &Value) -> Result<Self, Invalid> {
         let pattern = text(holder, "RegexString")?;
-        let built = parse(pattern, is_pcre).and_then(|(hir, is_utf)| Self::build(&hir, is_utf));
+        let built = parse(pattern).and_then(|(hir, is_utf)| Self::build(&hir, is_utf));
         work::check().map_err(|exhausted| Invalid::Limit(exhausted.to_string()))?;
         built.or_else(|cause| invalid(format!("the pattern {pattern:?} is invalid: {cause}")))
     }
@@ -55,7 +53,8 @@ impl Pattern {
                 "the set has {count} patterns, but at most {MAX_PATTERNS} are allowed; split it"
             )));
         }
-        patterns.iter().map(|it| Self::new(it, resource.edition().is_some())).collect()
+        edition(resource)?;
+        patterns.iter().map(Self::new).collect()
     }
 
     #[inline]
@@ -87,33 +86,12 @@ impl Pattern {
 }
 
 /// Returns the pattern's structure, and whether it needs valid UTF-8.
-fn parse(pattern: &str, is_pcre: bool) -> Result<(Hir, bool), String> {
+fn parse(pattern: &str) -> Result<(Hir, bool), String> {
     work::spend(STEPS_PER_CHARACTER * pattern.len()).map_err(|it| it.to_string())?;
-    let legacy = || legacy::parse(pattern).map(|hir| (hir, false));
-    if !is_pcre {
-        return legacy();
-    }
-    pcre::parse(pattern).or_else(|error| match error {
-        // It has no meaning in PCRE, so it can keep the one that it had in 0.3.0.
-        Error::Malformed(cause) => legacy().map_err(|_| cause.to_owned()),
-        Error::Unsupported(what) => Err(format!("{what} are not supported; rewrite the pattern")),
+    pcre::parse(pattern).map_err(|error| match error {
+        Error::Malformed(cause) => cause.to_owned(),
+        Error::Unsupported(what) => format!("{what} are not supported; rewrite the pattern"),
     })
-}
-
-fn patterns(resource: &Resource) -> impl Iterator<Item = &str> {
-    resource.find_all("RegexString").into_iter().filter_map(Value::as_str)
-}
-
-/// Whether a resource has a pattern that PCRE rejects.
-pub fn has_foreign_pattern(resource: &Resource) -> bool {
-    patterns(resource).any(|it| matches!(pcre::parse(it), Err(Error::Malformed(_))))
-}
-
-/// Counts the patterns that 0.3.0 stored, and that an update of the resource would change or reject.
-pub fn outdated_patterns(resource: &Resource) -> usize {
-    let structure = |pattern, is_pcre| parse(pattern, is_pcre).map(|(hir, _)| hir);
-    let differs = |pattern| structure(pattern, true) != structure(pattern, false);
-    patterns(resource).filter(|it| resource.edition().is_none() && differs(it)).count()
 }
 
 /// The number of places in a pattern at which a search can be. The parser limits this recursion, and

@@ -1,7 +1,6 @@
 //! Rules and the other readings of a path.
 
 use super::*;
-use crate::{oversize_body_rules, path_rules};
 
 fn path_pattern(pattern: &str) -> Value {
     json!({"RegexMatchStatement": {
@@ -41,23 +40,4 @@ fn a_rule_allows_only_the_punctuation_that_it_asks_for() {
             assert_eq!(has_match(&blocking), stopped.contains(request), "{statement} {request}");
         }
     }
-}
-
-#[test]
-fn rules_that_are_stricter_than_at_aws_are_found() {
-    let action = |name: &str| json!({"Action": {name: {}}});
-    let body =
-        |it: &str| bytes(json!({"Body": {"OversizeHandling": it}}), "CONTAINS", "a", &["NONE"]);
-    let acl = web_acl(&[
-        (path("/DROP"), action("Block")),
-        (path("/a/"), action("Allow")),
-        (not(path_pattern("[^a-z]")), action("Allow")),
-        (path("/a"), action("Count")),
-        (json!({"OrStatement": {"Statements": [not(path("/a")), body("MATCH")]}}), action("Block")),
-        (body("CONTINUE"), action("Block")),
-        (body("NO_MATCH"), action("Allow")),
-    ]);
-    // The definition lists the rules in reverse order.
-    assert_eq!(path_rules(&acl), ["r2", "r0"]);
-    assert_eq!(oversize_body_rules(&acl), ["r6", "r4"]);
 }

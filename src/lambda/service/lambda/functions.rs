@@ -41,6 +41,7 @@ impl Target<'_> {
         let has_variables = self.body.object("Environment")?.is_some_and(|it| it.has("Variables"));
         let tags = self.body.strings("Tags")?.unwrap_or_default();
         tags::RULES.check(&tags)?;
+        tags::check_names(&tags)?;
         let tags = system_tags::added_to(tags);
         self.check_room(&name)?;
         latest.runtime_problem = self.functions.runtime_problem(&latest.runtime).await;

@@ -3,18 +3,26 @@
 use serde_json::json;
 
 use super::{Target, errors, revisions};
-use turnpike_catalog::{Edit, Stored, keys};
+use turnpike_catalog::{Edit, Stored, keys, migrations};
 use turnpike_control::access::Needs;
 use turnpike_control::tags::{TagChange, TagRules};
 use turnpike_control::wire::{Answer, Error};
 use turnpike_events::mapping::Mapping;
 use turnpike_model::function::Function;
+use turnpike_model::rest::Strings;
+use turnpike_model::tags::TagHolder;
 
 /// The errors for the tags of functions and mappings.
 pub(super) const RULES: TagRules = TagRules {
     invalid: errors::invalid,
     too_many: Some(|_| errors::invalid("Number of tags exceeds resource tag limit.")),
 };
+
+/// Rejects the tags that a function cannot have.
+pub(super) fn check_names(tags: &Strings) -> Result<(), Error> {
+    let check = |key: &String| migrations::check_added_tag(TagHolder::Function, key, |_| true);
+    tags.keys().try_for_each(check).map_err(errors::invalid)
+}
 
 impl Target<'_> {
     /// Adds to the tags that are there; keys that are there get the new value.
@@ -87,6 +95,7 @@ impl Target<'_> {
         let found = self.find_tagged(arn)?;
         let mut function = found.value.clone();
         self.tag_changes()?.apply(&mut function.tags, &RULES)?;
+        check_names(&function.tags)?;
         if function.tags != found.value.tags {
             function.latest.renewed_id = Some(revisions::new());
             // Nobody who runs a function looks at them: there is nothing to wait for.

@@ -9,7 +9,6 @@ use turnpike_model::http::{
     SnapshotIntegration, SnapshotRoute, Stage,
 };
 use turnpike_model::id::{DeploymentId, IntegrationId, RouteId, StageName};
-use turnpike_model::rest::behavior::BehaviorVersion;
 use turnpike_model::rest::{
     ConnectionType, IntegrationType, IpAddressType, Passthrough, TransferMode,
 };
@@ -20,16 +19,17 @@ const ID: &str = "url";
 const TIMEOUT_MILLIS: u32 = 900_000;
 
 /// The edit that replaces the stage of a URL, whose function or alias has the ARN `function`.
-pub(super) fn deploy(url: &FunctionUrl, function: &str, behavior: BehaviorVersion) -> Edit {
+pub(super) fn deploy(url: &FunctionUrl, function: &str) -> Edit {
     let (region, deployment) =
         (function.split(':').nth(3).unwrap_or_default(), DeploymentId::random());
     let integration = integration(url.invoke_mode == "RESPONSE_STREAM", function, region);
     let snapshot = Snapshot {
-        api: api(url, region, behavior),
+        api: api(url, region),
         routes: vec![SnapshotRoute { route: route(), responses: Vec::new() }],
         integrations: vec![SnapshotIntegration { integration, responses: Vec::new() }],
         authorizers: Vec::new(),
         models: Vec::new(),
+        closures: Vec::new(),
     };
     let stage = Stage {
         name: StageName::new(DEFAULT),
@@ -46,7 +46,6 @@ pub(super) fn deploy(url: &FunctionUrl, function: &str, behavior: BehaviorVersio
         access_log: None,
         client_certificate_id: None,
         tags: Default::default(),
-        active_tags: Default::default(),
         history: Default::default(),
         is_managed: true,
     };
@@ -56,7 +55,7 @@ pub(super) fn deploy(url: &FunctionUrl, function: &str, behavior: BehaviorVersio
         .put(&keys::api_stage(&url.id, &stage.name), &stage)
 }
 
-fn api(url: &FunctionUrl, region: &str, behavior: BehaviorVersion) -> Api {
+fn api(url: &FunctionUrl, region: &str) -> Api {
     let mut cors = url.cors.clone();
     // Browsers accept credentials only if the response repeats their origin.
     if let Some(cors) = cors.as_mut().filter(|it| it.allow_credentials == Some(true))
@@ -77,10 +76,8 @@ fn api(url: &FunctionUrl, region: &str, behavior: BehaviorVersion) -> Api {
         disable_schema_validation: None,
         ip_address_type: IpAddressType::Ipv4,
         tags: Default::default(),
-        active_tags: Default::default(),
         region: Some(region.to_owned()),
         cors,
-        behavior: Some(behavior),
     }
 }
 

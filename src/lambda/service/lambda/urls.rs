@@ -2,16 +2,15 @@
 //! ListFunctionUrlConfigs, DeleteFunctionUrlConfig.
 
 use super::{Target, errors, lists, url_stage};
-use turnpike_catalog::{Edit, Feature, Key, keys};
+use turnpike_catalog::{Edit, Key, keys};
 use turnpike_control::access::Needs;
 use turnpike_control::wire::{Answer, Error, Input, Members};
 use turnpike_functions::Reference;
 use turnpike_model::function::{FunctionName, LATEST};
 use turnpike_model::function_url::FunctionUrl;
-use turnpike_model::http::{Cors, DEFAULT};
-use turnpike_model::id::{StageName, new_url_id};
+use turnpike_model::http::Cors;
+use turnpike_model::id::new_url_id;
 use turnpike_model::local_hosts;
-use turnpike_model::rest::behavior::{BEHAVIOR_TAG, BehaviorVersion};
 use turnpike_observe::clock::rfc3339;
 
 fn key(named: &Reference) -> Key<FunctionUrl> {
@@ -39,7 +38,6 @@ impl Target<'_> {
             ));
         }
         let edit = catalog.read(|documents| self.relying_on(documents, &named))?;
-        catalog.require(Feature::FUNCTION_URLS).await.map_err(errors::invalid)?;
         let (found, is_new) = (catalog.get(&key(&named))?, self.call.method == "POST");
         let mut url = match &found {
             Some(_) if is_new => {
@@ -68,36 +66,8 @@ impl Target<'_> {
         let edit = edit
             .upsert(&key(&named), found.as_ref(), &url)
             .put(&keys::function_urls().key(url.id.as_str()), &url);
-        let behavior = self.behavior_of(&url).await?;
-        self.commit(edit.and(url_stage::deploy(&url, &arn, behavior))).await?;
+        self.commit(edit.and(url_stage::deploy(&url, &arn))).await?;
         Ok(Answer::json(if is_new { 201 } else { 200 }, self.show_url(&url)))
-    }
-
-    /// The behavior version for a URL's next stage: that in its function's tag, or else its current one.
-    async fn behavior_of(&self, url: &FunctionUrl) -> Result<BehaviorVersion, Error> {
-        let (catalog, tags) = (&self.control.catalog, self.stored(&url.function)?.value.tags);
-        let tagged = BehaviorVersion::of_tags(&tags);
-        if tagged.is_none() && tags.contains_key(BEHAVIOR_TAG) {
-            let names = BehaviorVersion::NAMES.join(", ");
-            self.control.warn(format!(
-                "The function's tag {BEHAVIOR_TAG} has no effect on its URL: expected one of {names}."
-            ));
-        }
-        let stage = catalog.get(&keys::api_stage(&url.id, &StageName::new(DEFAULT)))?;
-        let current =
-            stage.and_then(|it| it.value.deployment).map(|it| catalog.behavior_of(&url.id, &it));
-        let current = current.transpose()?;
-        let wanted = tagged.or(current).unwrap_or(BehaviorVersion::NEWEST);
-        // A node of 0.4.0 would serve the URL differently from the others.
-        if wanted > BehaviorVersion::V0_4
-            && current != Some(wanted)
-            && let Err(missing) = catalog.require(Feature::BEHAVIOR_0_5).await
-        {
-            self.control
-                .warn(format!("The URL has the behavior version 0.4. {}", missing.reason()));
-            return Ok(BehaviorVersion::V0_4);
-        }
-        Ok(wanted)
     }
 
     pub(super) fn get_function_url_config(&self, text: &str) -> Result<Answer, Error> {

@@ -183,8 +183,6 @@ impl EndpointTls {
 pub struct Kinds<'a> {
     upstream: &'a Upstream,
     identity: Option<&'a Identity>,
-    /// Whether a lax endpoint's certificate must have the endpoint's name.
-    checks_names: bool,
     made: HashMap<(bool, Option<String>), Arc<EndpointTls>>,
     made_for_http2: HashMap<Option<String>, Arc<EndpointTls>>,
 }
@@ -192,19 +190,7 @@ pub struct Kinds<'a> {
 impl<'a> Kinds<'a> {
     /// For a stage with this client certificate, if it has one.
     pub fn new(upstream: &'a Upstream, identity: Option<&'a Identity>) -> Self {
-        Self {
-            upstream,
-            identity,
-            checks_names: true,
-            made: HashMap::new(),
-            made_for_http2: HashMap::new(),
-        }
-    }
-
-    /// Sets whether a lax endpoint's certificate must have the endpoint's name.
-    #[must_use]
-    pub fn checking_names(self, checks_names: bool) -> Self {
-        Self { checks_names, ..self }
+        Self { upstream, identity, made: HashMap::new(), made_for_http2: HashMap::new() }
     }
 
     /// The settings for HTTP/2 to a verified endpoint.
@@ -232,8 +218,10 @@ impl<'a> Kinds<'a> {
         if let Some(made) = self.made.get(&kind) {
             return Some(Arc::clone(made));
         }
-        let lax = if self.checks_names { Trust::AnyAuthority } else { Trust::AnyName };
-        let config = match self.upstream.special(is_lax.then_some(lax), self.identity) {
+        let config = match self
+            .upstream
+            .special(is_lax.then_some(Trust::AnyAuthority), self.identity)
+        {
             Ok(config) => Arc::new(config),
             Err(error) => {
                 tracing::error!(%error, "invalid client certificate; calling backends without it");

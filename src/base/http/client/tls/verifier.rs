@@ -46,8 +46,6 @@ pub(super) enum Trust {
     /// Servers with a current certificate for their name, from any issuer:
     /// `insecureSkipVerification`. Source: API reference, `TlsConfig`.
     AnyAuthority,
-    /// Servers with a current certificate for any name, from any issuer.
-    AnyName,
     /// All servers.
     Anyone,
 }
@@ -106,7 +104,6 @@ impl ServerCertVerifier for Verifier {
                 leaf.check_dates(now)?;
                 leaf.check_name(name)?;
             }
-            Trust::AnyName => Certificate::parse(leaf)?.check_dates(now)?,
             Trust::Anyone => {}
         }
         Ok(ServerCertVerified::assertion())

@@ -51,7 +51,7 @@ pub(super) fn keep(
     let mut api = settle(description);
     set_cors(&mut api, &after);
     let is_needed = after.has_keyed_preflights(&current);
-    command.open_preflights(is_needed, &mut api.tags, &mut api.active_tags);
+    command.open_preflights(is_needed, &mut api.tags);
     let preview = described.map(|described| {
         let apis = [&before.api, &api].map(|it| Preview::api(it, &it.tags));
         Preview::new([&current, &described, &after], "", apis, inherited)
@@ -62,9 +62,7 @@ pub(super) fn keep(
 fn set_cors(api: &mut RestApi, outline: &Outline) {
     if let Some(origins) = outline.settings["cors"].as_str() {
         api.tags.insert(CORS_TAG.to_owned(), origins.to_owned());
-        api.active_tags.insert(CORS_TAG);
-    } else if api.active_tags.contains(CORS_TAG) {
+    } else {
         api.tags.remove(CORS_TAG);
-        api.active_tags.retain_present(&api.tags);
     }
 }

@@ -38,6 +38,7 @@ fn deployed(described: &Description, report: &mut Report) -> Snapshot {
         SnapshotResource { id, path: path.clone(), methods }
     });
     Snapshot {
+        closures: Vec::new(),
         api: api::settings(&api(), described, Mode::Overwrite, report),
         resources: resources.collect(),
         models: described.models.values().cloned().collect(),

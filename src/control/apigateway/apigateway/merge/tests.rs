@@ -46,9 +46,7 @@ pub(super) fn api() -> RestApi {
         endpoint_access_mode: None,
         disable_execute_api_endpoint: false,
         region: None,
-        behavior: None,
         tags: Default::default(),
-        active_tags: Default::default(),
         root: ResourceId::new("root"),
     }
 }

@@ -48,7 +48,7 @@ pub(super) fn keep(
     }
     // With the tag, the gateway also answers the preflight requests that a route would take.
     let is_needed = command.cors.is_some() || merged.has_keyed_preflights(&current);
-    command.open_preflights(is_needed, &mut after.api.tags, &mut after.api.active_tags);
+    command.open_preflights(is_needed, &mut after.api.tags);
     let preview = described.map(|described| {
         let apis = [&before.api, &after.api].map(|it| Preview::api(it, &it.tags));
         Preview::new([&current, &described, &outline(after)], "route ", apis, inherited)

@@ -37,7 +37,7 @@ use turnpike_model::work;
 pub(super) fn describe(context: &Context) -> Value {
     let (control, api) = (&context.control, context.api());
     let found = control.catalog.read(|documents| find_api(documents, &api));
-    let tags = found.map(|found| (found.value.tags, found.value.active_tags)).unwrap_or_default();
+    let tags = found.map(|found| found.value.tags).unwrap_or_default();
     let options = Options::new(api, &control.region_for(&context.call), &control.settings.account);
     let text = context.input.members.typed().0["body"].as_str().unwrap_or_default();
     let Ok((read, _)) = http::read(text, &options, tags) else { return Value::Null };
@@ -102,7 +102,17 @@ impl Target<'_> {
         let annotations = described.annotations.take().map(|read| bound(read, &after));
         let previous = Previous::read(&self.control.catalog, keys::api_annotations(api))?;
         let known = (previous.value(), &described.stated);
-        self.admit_tags(before, &mut after, &described, &mut report).await?;
+        let written = system_tags::split(&described.tags).1;
+        let admitted = own_tags::admit(
+            self.control,
+            TagHolder::HttpApi,
+            &before.api.tags,
+            &after.api.tags,
+            &written,
+        );
+        if let Err(error) = admitted {
+            report.refuse("Unable to configure the API", error);
+        }
         let (record, preview) = keeping::keep(before, &mut after, known, command.as_ref())?;
         let links = self.check_merged(&after, &mut report);
         let mut warnings =
@@ -133,29 +143,10 @@ impl Target<'_> {
         Ok(Answer::json(status, members.unless_empty("warnings", warnings)))
     }
 
-    /// Checks the document's tags, and activates Turnpike's own.
-    async fn admit_tags(
-        &self,
-        before: &Snapshot,
-        after: &mut Snapshot,
-        described: &HttpDescription,
-        report: &mut Report,
-    ) -> Result<(), Error> {
-        let (holder, written) = (TagHolder::HttpApi, system_tags::split(&described.tags).1);
-        match own_tags::admit(self.control, holder, &before.api, &after.api.tags, &written).await {
-            Ok(active) => after.api.active_tags = active,
-            Err(error) if error.parts().0 == 400 => {
-                report.refuse("Unable to configure the API", error)
-            }
-            Err(error) => return Err(error),
-        }
-        Ok(())
-    }
-
     async fn read_document(&self, before: &Snapshot) -> Result<(HttpDescription, Report), Error> {
         let text = self.body.text("body")?.ok_or_else(|| missing("body"))?;
         let options = self.as_v1().import_options(&before.api.id)?;
-        let tags = (before.api.tags.clone(), before.api.active_tags.clone());
+        let tags = before.api.tags.clone();
         // The body holds the memory that is reserved for this work, even if the call is cancelled.
         let body = self.call.body.clone();
         let reading = tokio::task::spawn_blocking(work::carried(move || {

@@ -13,11 +13,11 @@ use crate::openapi::import::http::{DescribedIntegration, DescribedRoute, HttpDes
 use turnpike_control::system_tags;
 use turnpike_control::wire::{Error, Input};
 use turnpike_model::http::{Api, Authorizer, Route, Snapshot, SnapshotIntegration, SnapshotRoute};
-use turnpike_model::tags::Tag;
 
 /// An API without parts.
 pub(super) fn none(api: Api) -> Snapshot {
     Snapshot {
+        closures: Vec::new(),
         api,
         routes: Vec::new(),
         integrations: Vec::new(),
@@ -37,9 +37,6 @@ impl Target<'_> {
         let mut made = none(Api { cors: None, ..before.clone() });
         // An export from AWS has the system tags of the stack that created its API.
         made.api.tags.extend(system_tags::split(&described.tags).1);
-        // The document's parts may need the features that its tags enable.
-        let is_current = |key: &&String| Tag::named(key).is_some_and(|tag| tag.has_name(key));
-        described.tags.keys().filter(is_current).for_each(|key| made.api.active_tags.insert(key));
         let settings = Target { body: &input(&described.api), ..*self }.apply_to_api(&mut made.api);
         if let Err(error) = settings {
             report.refuse("Unable to configure the API", error);

@@ -32,7 +32,6 @@ fn api() -> RestApi {
         name: "Pets: a shop".to_owned(),
         description: Some("Sells \"pets\",\nbuys none.".to_owned()),
         version: None,
-        active_tags: Default::default(),
         created: MADE,
         api_key_source: ApiKeySource::Authorizer,
         binary_media_types: vec!["image/*".to_owned()],
@@ -47,7 +46,6 @@ fn api() -> RestApi {
         endpoint_access_mode: None,
         disable_execute_api_endpoint: false,
         region: None,
-        behavior: None,
         tags: Strings::new(),
         root: ResourceId::new("root000000"),
     }
@@ -104,6 +102,7 @@ fn small() -> Snapshot {
         methods: vec![method],
     };
     Snapshot {
+        closures: Vec::new(),
         api,
         resources: vec![resource],
         models: vec![model(
@@ -245,6 +244,7 @@ fn large() -> Snapshot {
         methods,
     };
     Snapshot {
+        closures: Vec::new(),
         api: RestApi { version: Some("1.0".to_owned()), ..api() },
         resources: vec![
             resource("pets00", "/pets", vec![list, create]),

@@ -2,6 +2,7 @@
 
 pub(super) mod api_key;
 pub(super) mod authorizer;
+mod closure;
 pub(super) mod policy;
 pub(super) mod quota;
 pub(super) mod resource_policy;
@@ -35,6 +36,7 @@ pub(super) async fn admit(
     backends: &Backends,
     outcome: &mut Outcome,
 ) -> Result<Admitted, Refusal> {
+    closure::check(&routed, outcome.context())?;
     if routed.method.authorization == AuthorizationType::None {
         resource_policy::admit(&routed, "everybody", outcome)?;
         return Ok(Admitted(routed));

@@ -1,5 +1,5 @@
 //! Identifies the API key of a request by the claims of its token, on a stage with the tag
-//! `usage-identifier` (docs/authorizers.md#usage-plans-for-token-holders).
+//! `turnpike:usage-identifier` (docs/authorizers.md#usage-plans-for-token-holders).
 
 use std::sync::Arc;
 

@@ -22,7 +22,6 @@ use crate::stage::{
 use storage::StorageRules;
 use turnpike_http::{Body, FieldValue, Known, MAX_UNCOUNTED, Name, Reply, memory};
 use turnpike_model::rest::UnauthorizedCacheControl;
-use turnpike_model::rest::behavior::Difference;
 
 /// Warning for callers who may not invalidate the cache, and whose `Cache-Control` was ignored.
 const IGNORED: HeaderValue = HeaderValue::from_static(
@@ -162,10 +161,8 @@ fn reply_of(entry: &CachedResponse, outcome: &mut Outcome) -> Reply {
         (meter.statement, meter.body) = (Some(entry.cost.unwrap_or_default()), None);
     }
     let mut headers = entry.headers.clone();
-    if outcome.context().behavior().has(Difference::CacheDirectives) {
-        let age = storage::age(&headers).saturating_add(entry.stored.elapsed()).as_secs();
-        headers.set(Name::parsed(b"Age"), FieldValue::trusted(itoa::Buffer::new().format(age)));
-    }
+    let age = storage::age(&headers).saturating_add(entry.stored.elapsed()).as_secs();
+    headers.set(Name::parsed(b"Age"), FieldValue::trusted(itoa::Buffer::new().format(age)));
     Reply { status: entry.status, headers, body: Body::Whole(entry.body.clone()) }
 }
 
@@ -212,7 +209,6 @@ fn lifetime(reply: &Reply, policy: &CachePolicy, outcome: &Outcome) -> Option<Du
         ttl: policy.ttl,
         now: context.head().arrived,
         is_http_api: context.kind.is_http(),
-        obeys_directives: context.behavior().has(Difference::CacheDirectives),
         is_per_caller: !context.kind.is_http() && variants::is_per_caller(policy, context),
     };
     // A rollout does not see hits, so it would not notice that callers keep getting the failure.
@@ -222,10 +218,9 @@ fn lifetime(reply: &Reply, policy: &CachePolicy, outcome: &Outcome) -> Option<Du
     let hides_error = !outcome.has_matched_pattern
         && outcome.integration_status.is_some_and(|status| {
             storage::is_about_the_caller(status)
-                || (rules.obeys_directives && status.is_server_error() && status != reply.status)
+                || (status.is_server_error() && status != reply.status)
         });
-    let is_declined =
-        rules.obeys_directives && context.head().headers.lists(Known::CacheControl, "no-store");
+    let is_declined = context.head().headers.lists(Known::CacheControl, "no-store");
     if is_canary_error || hides_error || is_declined || context.forwarded_grpc().is_some() {
         return None;
     }

@@ -24,8 +24,6 @@ pub(super) struct StorageRules {
     /// The time of the request, since 1970.
     pub(super) now: Duration,
     pub(super) is_http_api: bool,
-    /// Whether the API's behavior version has `CacheDirectives`.
-    pub(super) obeys_directives: bool,
     /// Whether the cache key of a REST API's request contains the caller's credential.
     pub(super) is_per_caller: bool,
 }
@@ -42,14 +40,10 @@ impl StorageRules {
                 && !is_about_the_caller(status)
                 && (has("public") || headers.all("set-cookie").all(is_of_balancer))
         };
-        let is_forbidden = (has("private") && !self.is_per_caller)
-            || ((self.is_http_api || self.obeys_directives)
-                && (has("no-store") || has("no-cache")));
+        let is_forbidden =
+            (has("private") && !self.is_per_caller) || has("no-store") || has("no-cache");
         if !is_shareable || is_forbidden {
             return None;
-        }
-        if !self.obeys_directives {
-            return Some(self.ttl);
         }
         match self.stated_lifetime(headers) {
             Some(stated) => {
@@ -109,29 +103,27 @@ mod tests {
             ttl: Duration::from_secs(300),
             now: Duration::from_secs(20),
             is_http_api: false,
-            obeys_directives: true,
             is_per_caller: false,
         };
-        let earlier = StorageRules { obeys_directives: false, ..rest };
-        let all = [rest, earlier, StorageRules { is_http_api: true, ..earlier }];
+        let all = [rest, StorageRules { is_http_api: true, ..rest }];
         for (status, fields, expected) in [
-            (200, "", [300, 300, 300]),
-            (404, "", [300, 300, 0]),
-            (429, "cache-control:max-age=9", [0, 0, 0]),
-            (503, "", [0, 300, 0]),
-            (503, "cache-control:max-age=9", [9, 300, 0]),
-            (200, "cache-control:max-age=900", [300, 300, 300]),
-            (200, "cache-control:max-age=0, S-MaxAge=\"60\"|age:15", [45, 300, 300]),
-            (200, "cache-control:max-age=soon", [0, 300, 300]),
-            (200, "expires:Thu, 01 Jan 1970 00:01:00 GMT", [40, 300, 300]),
-            (200, "expires:0", [0, 300, 300]),
-            (200, "cache-control:public|cache-control:no-store", [0, 300, 0]),
-            (200, "cache-control:no-cache=\"x-a, x-b\"", [0, 300, 0]),
-            (200, "cache-control:é, Private=\"x-user\"", [0, 0, 0]),
-            (200, "cache-control:not-private", [300, 300, 300]),
-            (200, "set-cookie:AWSALB=1", [300, 300, 0]),
-            (200, "set-cookie:id=1|set-cookie:AWSALB=1", [0, 0, 0]),
-            (200, "set-cookie:id=1|cache-control:public", [300, 300, 0]),
+            (200, "", [300, 300]),
+            (404, "", [300, 0]),
+            (429, "cache-control:max-age=9", [0, 0]),
+            (503, "", [0, 0]),
+            (503, "cache-control:max-age=9", [9, 0]),
+            (200, "cache-control:max-age=900", [300, 300]),
+            (200, "cache-control:max-age=0, S-MaxAge=\"60\"|age:15", [45, 45]),
+            (200, "cache-control:max-age=soon", [0, 0]),
+            (200, "expires:Thu, 01 Jan 1970 00:01:00 GMT", [40, 40]),
+            (200, "expires:0", [0, 0]),
+            (200, "cache-control:public|cache-control:no-store", [0, 0]),
+            (200, "cache-control:no-cache=\"x-a, x-b\"", [0, 0]),
+            (200, "cache-control:é, Private=\"x-user\"", [0, 0]),
+            (200, "cache-control:not-private", [300, 300]),
+            (200, "set-cookie:AWSALB=1", [300, 0]),
+            (200, "set-cookie:id=1|set-cookie:AWSALB=1", [0, 0]),
+            (200, "set-cookie:id=1|cache-control:public", [300, 0]),
         ] {
             let mut headers = Headers::default();
             for (name, value) in fields.split('|').filter_map(|it| it.split_once(':')) {

@@ -24,7 +24,6 @@ use turnpike_mapping::path::normalized;
 use turnpike_model::connection::ConnectionId;
 use turnpike_model::http::DEFAULT;
 use turnpike_model::id::is_url_id;
-use turnpike_model::rest::behavior::BehaviorVersion;
 use turnpike_observe::per_thread::Local;
 
 pub(super) use target::is_path;
@@ -65,7 +64,7 @@ pub(super) fn locate(
         Some(id) => stage.side_of_connection(id),
         None => stage.side_of(&request),
     };
-    if outcome.context().kind.follows_lambda() {
+    if outcome.context().kind.is_function_url() {
         path = function_url::path_of(request.uri.path(), address.stage, address.path).into();
         function_url::renew_id(&mut request, outcome);
     } else if stage.is_transparent {
@@ -93,7 +92,7 @@ pub(super) fn locate(
     }
     if let Err(refusal) = check_entrance(&stage, side, form, outcome) {
         trial::record_closed(&stage, side, outcome);
-        return Err(refusal.at_stage(stage.api.as_str(), stage.name.as_str(), stage.base.behavior));
+        return Err(refusal.at_stage(stage.api.as_str(), stage.name.as_str()));
     }
     // At AWS the part that names the API is never a part of the caller's path.
     let shown = matches!(form, Form::Other | Form::StageHost).then(|| Rc::clone(&path));
@@ -121,7 +120,7 @@ fn enter_domain(
         domain_name::check_private(stage)?;
     }
     ambiguity::check_base_path(directory, &base_paths, stage, request)
-        .map_err(|it| it.at_stage(stage.api.as_str(), stage.name.as_str(), stage.base.behavior))?;
+        .map_err(|it| it.at_stage(stage.api.as_str(), stage.name.as_str()))?;
     // As AWS does it (docs/internals/aws/requests.md#headers).
     if base_paths.has_levels() && !stage.is_transparent {
         request.head_mut().headers.spell_small();
@@ -179,7 +178,7 @@ fn find_stage(
     };
     if found.is_none() && !directory.is_http_api(api) {
         if is_url_id(api) {
-            outcome.context_mut().kind = ApiKind::FunctionUrl(BehaviorVersion::NEWEST);
+            outcome.context_mut().kind = ApiKind::FunctionUrl;
         }
         return Err(Refusal::forbidden("the API or the stage does not exist"));
     }
@@ -193,7 +192,7 @@ fn find_stage(
 /// The kind of a stage that has the routes of an HTTP API.
 #[inline]
 fn kind_of(stage: &CompiledStage) -> ApiKind {
-    if stage.is_function_url { ApiKind::FunctionUrl(stage.base.behavior) } else { ApiKind::Http }
+    if stage.is_function_url { ApiKind::FunctionUrl } else { ApiKind::Http }
 }
 
 /// The stage that a request names, before any check.
@@ -237,7 +236,7 @@ fn reconsider(
     } else {
         Err(refusal)
     };
-    result.map_err(|it| it.at_stage(stage.api.as_str(), stage.name.as_str(), stage.base.behavior))
+    result.map_err(|it| it.at_stage(stage.api.as_str(), stage.name.as_str()))
 }
 
 /// Refuses callers who come by an address, or from a network, that a side of the stage is closed

@@ -67,22 +67,6 @@ impl Pieces {
         }
     }
 
-    /// Like [`Self::head`], for a stream that may have none. Runtimes write it as one line of JSON.
-    pub(crate) async fn guess_head(&mut self) -> Result<Option<Bytes>, Refusal> {
-        loop {
-            if self.start.trim_ascii_start().starts_with(b"{")
-                && let Some(head) = self.take_head()
-            {
-                return Ok(Some(head));
-            }
-            let is_body = self.start.first().is_some_and(|it| *it != b'{');
-            if is_body || self.is_long() || self.start.contains(&b'\n') || !self.read_more().await?
-            {
-                return Ok(None);
-            }
-        }
-    }
-
     /// The response with this head, and this content type if the head has none.
     pub(crate) fn respond(
         self,

@@ -1,8 +1,5 @@
 //! Everything in which a function URL differs from an HTTP API with one route
 //! (docs/internals/aws/functions.md#function-urls). `access::signature` authorizes its callers.
-//!
-//! A URL of behavior version 0.4 keeps what a working program can observe. It gets only the
-//! differences that turn a failure into a success.
 
 mod errors;
 mod request;

@@ -4,9 +4,7 @@ use http::StatusCode;
 use serde_json::Value;
 
 use crate::execute::state::{Context, Outcome};
-use crate::integration::lambda::Lambda;
 use crate::message::Request;
-use crate::stage::CompiledCors;
 use turnpike_http::{Body, FieldValue, Headers, Known, Reply};
 use turnpike_mapping::path;
 
@@ -38,27 +36,8 @@ pub(crate) fn path_of<'p>(sent: &'p str, stage: &str, rest: &'p str) -> &'p str 
 }
 
 /// Answers a preflight request of a URL that has CORS settings. A browser cannot sign one.
-pub(crate) fn preflight(lambda: &Lambda, outcome: &mut Outcome) -> Option<Reply> {
-    let context = outcome.context();
-    if !context.kind.follows_lambda() {
-        let url = lambda.functions()?.url(&context.stage()?.api)?;
-        if !url.needs_signature() || context.head().headers.has(Known::Authorization) {
-            return None;
-        }
-    }
+pub(crate) fn preflight(outcome: &mut Outcome) -> Reply {
     outcome.decided("CORS", |_| "preflight request, handled by the URL's CORS settings".to_owned());
-    Some(granted())
-}
-
-/// Replaces the failure of a preflight request that has reached the function.
-pub(super) fn rescue_preflight(reply: &mut Reply, outcome: &Outcome) {
-    let is_preflight = CompiledCors::is_preflight(outcome.context().head());
-    if is_preflight && outcome.is_integrated && !reply.status.is_success() {
-        *reply = granted();
-    }
-}
-
-fn granted() -> Reply {
     let mut headers = Headers::default();
     headers.append(Known::ContentType, FieldValue::JSON);
     Reply { status: StatusCode::OK, headers, body: Body::Empty }

@@ -9,7 +9,6 @@ use serde::de::IgnoredAny;
 use serde_json::{Map, Value};
 use tokio::time::Instant;
 
-use super::request::rescue_preflight;
 use crate::execute::function_response::proxy_answer::{
     DELIMITER, Malformed, ProxyAnswer, Response, inferred, result_members,
 };
@@ -28,7 +27,7 @@ const LENIENT: GeneralPurpose =
     GeneralPurpose::new(&STANDARD, NO_PAD.with_decode_allow_trailing_bits(true));
 
 /// Reads the result of a function whose URL buffers.
-pub(crate) fn of_result(payload: &[u8], follows_lambda: bool) -> Result<Response, Refusal> {
+pub(crate) fn of_result(payload: &[u8]) -> Result<Response, Refusal> {
     let found =
         result_members(payload, &["statusCode", "headers", "cookies", "body", "isBase64Encoded"]);
     let Some(mut found) = found.filter(has_status) else {
@@ -56,9 +55,7 @@ pub(crate) fn of_result(payload: &[u8], follows_lambda: bool) -> Result<Response
         it == true || it.as_str().is_some_and(|it| it.eq_ignore_ascii_case("true"))
     });
     let (head, body) = (head(found)?, if is_base64 { decoded(text)? } else { text.into() });
-    let kind =
-        if follows_lambda { FieldValue::JSON } else { FieldValue::trusted(ProxyAnswer::TEXT) };
-    Ok((head.status(), head.fields_or(kind)?, body))
+    Ok((head.status(), head.fields_or(FieldValue::JSON)?, body))
 }
 
 /// Reads the start of the response of a function whose URL streams.
@@ -67,11 +64,10 @@ pub(crate) async fn of_stream(
     deadline: Instant,
     context: &Context,
 ) -> Result<Mapped, Refusal> {
-    let follows_lambda = context.kind.follows_lambda();
     let stated = answer.headers.last_text(Known::ContentType).unwrap_or(OCTETS);
     let (mut found, kind) = match &answer.body {
         // The handler does not stream. As at AWS, its head applies, and the whole result is the body.
-        Body::Whole(result) if follows_lambda && !result.is_empty() => {
+        Body::Whole(result) if !result.is_empty() => {
             let found = offload::scan(context, result, |it| members(it, &HEAD)).await?;
             (found.filter(has_status), stated)
         }
@@ -80,11 +76,7 @@ pub(crate) async fn of_stream(
     };
     let has_head = kind.split(';').next().is_some_and(|it| it.trim() == WITH_HEAD);
     let mut pieces = Pieces::new(answer.body, deadline, None);
-    let text = match (has_head, follows_lambda) {
-        (true, true) => Some(pieces.head().await?),
-        (false, true) => None,
-        (_, false) => pieces.guess_head().await?,
-    };
+    let text = if has_head { Some(pieces.head().await?) } else { None };
     if let Some(text) = &text {
         found = Some(members(text, &HEAD).ok_or(Malformed)?);
     }
@@ -148,13 +140,6 @@ pub(crate) fn is_renamed(name: &Name<'_>) -> bool {
 pub(crate) fn mark(reply: &mut Reply, outcome: &Outcome) {
     let context = outcome.context();
     let cors = context.deployed().and_then(|deployed| deployed.cors.as_ref());
-    if !context.kind.follows_lambda() {
-        if let Some(cors) = cors {
-            rescue_preflight(reply, outcome);
-            cors.apply(context.head(), &mut reply.headers);
-        }
-        return;
-    }
     // The function's own CORS headers stay.
     cors.inspect(|cors| cors.add(context.head(), &mut reply.headers));
     for (name, value) in [
@@ -204,7 +189,7 @@ mod tests {
             (r#"{"statusCode":700}"#, "502".to_owned()),
             (r#"{"statusCode":200,"headers":{"a":["\n"]}}"#, "502".to_owned()),
         ] {
-            let shown = match of_result(result.as_bytes(), true) {
+            let shown = match of_result(result.as_bytes()) {
                 Ok((status, headers, body)) => {
                     let fields = headers.texts().expect("text").into_iter();
                     let fields: String = fields.map(|(name, it)| format!("{name}={it} ")).collect();

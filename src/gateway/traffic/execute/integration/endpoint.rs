@@ -10,13 +10,12 @@ use crate::balancers::{LocalRoute, Via};
 use crate::execute::Backends;
 use crate::execute::failures::refuse;
 use crate::execute::monitoring::log_lines;
-use crate::execute::state::{Context, Outcome, Routed};
+use crate::execute::state::{Outcome, Routed};
 use crate::execute::transparent;
 use crate::message::{Head, Peer, Refusal};
-use crate::stage::{CompiledHttp, CompiledIntegration, TargetKind};
+use crate::stage::{CompiledIntegration, TargetKind};
 use turnpike_http::client::backend::{self, Exchange};
 use turnpike_http::{Body, Known};
-use turnpike_model::rest::behavior::Difference;
 use turnpike_observe::per_thread::Local;
 
 const NO_CREDENTIAL: &str = "the backend rejected a caller whose Authorization had the API key; give \
@@ -35,7 +34,7 @@ pub(super) async fn call(
     log_lines::sending(outcome, call);
     let (started, mut exchange, mut group) = (Instant::now(), Exchange::new(true), None);
     if let CompiledIntegration::Http(http) = &routed.method.integration {
-        exchange.is_buffered = !http.streams && buffers(http, outcome.context());
+        exchange.is_buffered = !http.streams;
         if let Some(via) = &http.via {
             match route(via, call, routed, backends)? {
                 LocalRoute::Direct => {}
@@ -99,14 +98,6 @@ fn conclude_transparent(
     if answer.status == 401 && outcome.had_key_in_authorization {
         outcome.relay.get_or_insert_default().advice = Some(NO_CREDENTIAL);
     }
-}
-
-/// Whether an integration without the transfer mode `STREAM` buffers responses.
-#[inline]
-fn buffers(http: &CompiledHttp, context: &Context) -> bool {
-    let has = |difference| context.behavior().has(difference);
-    has(Difference::Buffering)
-        || http.asks_to_buffer && (has(Difference::BufferedMode) || context.kind.is_http())
 }
 
 /// Adds the attempts to the request trace. A single one at the URI's own address says nothing new.

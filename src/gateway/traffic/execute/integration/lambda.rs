@@ -9,7 +9,6 @@ use crate::integration::lambda::FUNCTION_ERROR;
 use crate::message::{Refusal, members};
 use turnpike_http::Headers;
 use turnpike_http::client::backend;
-use turnpike_model::rest::behavior::Difference;
 use turnpike_observe::execution_log::Line;
 use turnpike_observe::failures::Cause;
 
@@ -56,12 +55,11 @@ pub(crate) fn not_taken(
     }
     let refusal = failed(answer.status, payload);
     let context = outcome.context();
-    let has_503 = context.kind.is_http() && context.behavior().has(Difference::UnavailableStatus);
     match answer.status {
-        StatusCode::TOO_MANY_REQUESTS if context.kind.follows_lambda() => {
+        StatusCode::TOO_MANY_REQUESTS if context.kind.is_function_url() => {
             function_url::throttled(payload)
         }
-        StatusCode::TOO_MANY_REQUESTS if has_503 => refusal
+        StatusCode::TOO_MANY_REQUESTS if context.kind.is_http() => refusal
             .reworded(StatusCode::SERVICE_UNAVAILABLE, "Service Unavailable")
             .logged_as("The Lambda function is being throttled. Try again later.".to_owned())
             .caused_by(Cause::Overloaded),

@@ -17,10 +17,9 @@ use turnpike_http::client::EndpointTls;
 use turnpike_http::client::backend::{Answer, Call, Exchange, Extension, Protocol};
 use turnpike_http::{Body, FieldValue, Known, grpc};
 use turnpike_model::balancer::ProtocolVersion;
-use turnpike_model::rest::behavior::Difference;
 
 const NO_TUNNEL: &str = "a WebSocket handshake was forwarded as a plain request; to pass the \
-    connection through, set the stage tag websocket-passthrough=on, and use an HTTP_PROXY \
+    connection through, set the stage tag turnpike:websocket-passthrough=on, and use an HTTP_PROXY \
     integration that keeps the method GET";
 const NO_GRPC: &str = "a gRPC call was forwarded as a plain request; use an HTTP_PROXY integration \
     with a pool from `turnpike backends add --protocol-version grpc`";
@@ -101,8 +100,7 @@ fn limit_call(
         return Ok(transparent::limit_grpc_call(call, grpc, forwarding, context));
     }
     let idle = backends.balancers.pools().settings().grpc_idle_timeout;
-    if is_grpc_pool && http.has_default_timeout && context.behavior().has(Difference::GrpcTimeouts)
-    {
+    if is_grpc_pool && http.has_default_timeout {
         call.timeout = call.timeout.max(idle);
     }
     Ok(idle)

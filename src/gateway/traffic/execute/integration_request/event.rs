@@ -15,7 +15,7 @@ use crate::authorizer::Authorized;
 use crate::execute::endpoint::address;
 use crate::execute::headers::{forwarded, is_for_gateway, is_replaced};
 use crate::execute::state::Context;
-use crate::message::{DescribedCertificate, Peer};
+use crate::message::{ClientCertificate, Peer};
 use turnpike_http::{Headers, Known};
 use turnpike_mapping::query::Query;
 use turnpike_model::rest::Strings;
@@ -327,7 +327,7 @@ struct Validity<'a> {
 }
 
 impl<'a> ClientCert<'a> {
-    pub(super) fn of(certificate: DescribedCertificate<'a>) -> Self {
+    pub(super) fn of(certificate: &'a ClientCertificate) -> Self {
         Self {
             client_cert_pem: certificate.member("clientCertPem"),
             subject: certificate.member("subjectDN"),

@@ -77,7 +77,7 @@ pub(crate) async fn prepare(
         timeout: compiled.timeout,
     };
     let mut invocation = backends.lambda.prepare(function, wish).map_err(refused)?;
-    invocation.id = context.kind.follows_lambda().then_some(context.head().id);
+    invocation.id = context.kind.is_function_url().then_some(context.head().id);
     tenant?.add_headers_to(&mut invocation.call.headers);
     Ok((invocation, logged))
 }

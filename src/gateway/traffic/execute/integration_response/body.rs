@@ -18,7 +18,6 @@ use crate::stage::{CompiledResponse, accepted};
 use turnpike_http::{Headers, Known};
 use turnpike_mapping::template::Template;
 use turnpike_model::rest::ContentHandling;
-use turnpike_model::rest::behavior::Difference;
 
 /// Decompresses a body of a text type, which a conversion to UTF-8 would destroy. Returns whether the
 /// body has changed. Binary bodies stay compressed, as at AWS.
@@ -68,7 +67,6 @@ pub(super) async fn map(
     // AWS's console gives every new method such a template.
     if matches!(&**template, Template::Literal(text) if text.is_empty())
         && !(context.kind.is_websocket() || context.kind.is_http())
-        && context.behavior().has(Difference::EmptyTemplates)
     {
         return Ok(convert(body, &headers, handling, context)?.bytes);
     }

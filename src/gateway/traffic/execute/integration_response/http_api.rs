@@ -29,11 +29,10 @@ pub(super) async fn map(
     let (status, headers, body, author) = match (answer, &target.kind) {
         (Answer::Http(answer), _) => (answer.status, answer.headers, answer.body, Author::Backend),
         (Answer::Lambda(payload), TargetKind::Function(format)) => {
-            let (format, kind) = (*format, &outcome.context().kind);
-            let url = kind.is_function_url().then(|| kind.follows_lambda());
-            let read = move |payload: &[u8]| match url {
-                Some(follows_lambda) => function_url::of_result(payload, follows_lambda),
-                None => of_function(payload, format),
+            let (format, is_url) = (*format, outcome.context().kind.is_function_url());
+            let read = move |payload: &[u8]| match is_url {
+                true => function_url::of_result(payload),
+                false => of_function(payload, format),
             };
             let (status, headers, body) =
                 offload::scan(outcome.context(), &payload, read).await??;

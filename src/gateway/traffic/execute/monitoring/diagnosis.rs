@@ -11,7 +11,6 @@ use crate::execute::state::{Context, Outcome};
 use crate::message::Refusal;
 use crate::stage::{CompiledIntegration, Side};
 use turnpike_model::rest::GatewayResponseType;
-use turnpike_model::rest::behavior::Difference;
 use turnpike_observe::failures::{Cause, Failure, FailureCounters, FailureLog, RecentFailures};
 
 /// The counters of requests that match no stage.
@@ -48,10 +47,6 @@ fn with_counters(
 /// Counts a request that matched no method.
 #[cold]
 pub(in crate::execute) fn count_unrouted(context: &Context, ending: &Ending<'_>) {
-    let rejected = ending.refusal.and_then(Refusal::behavior);
-    if !rejected.unwrap_or_else(|| context.behavior()).has(Difference::UnroutedLabels) {
-        return NO_STAGE.unrouted(None, ending.status.as_u16()).increment(1);
-    }
     with_counters(context, ending.refusal, |counters, stage| {
         counters.unrouted(stage, ending.status.as_u16()).increment(1);
     });

@@ -1,7 +1,6 @@
 //! The kinds of API that the phases distinguish.
 
 use super::socket_event::SocketEvent;
-use turnpike_model::rest::behavior::{BehaviorVersion, Difference};
 
 /// The kind of API that a request is for.
 #[derive(Clone)]
@@ -10,8 +9,8 @@ pub(crate) enum ApiKind {
     Rest,
     /// An HTTP API.
     Http,
-    /// A function URL with its behavior version.
-    FunctionUrl(BehaviorVersion),
+    /// A function URL.
+    FunctionUrl,
     /// A WebSocket API, with the event that the request stands for.
     WebSocket(SocketEvent),
 }
@@ -20,22 +19,17 @@ impl ApiKind {
     /// Whether the API is an HTTP API, or a function URL, which is like one unless
     /// `execute::function_url` says otherwise.
     pub(crate) fn is_http(&self) -> bool {
-        matches!(self, Self::Http | Self::FunctionUrl(_))
+        matches!(self, Self::Http | Self::FunctionUrl)
     }
 
     /// Whether the request is for a function URL.
     pub(crate) fn is_function_url(&self) -> bool {
-        matches!(self, Self::FunctionUrl(_))
-    }
-
-    /// Whether the request is for a function URL that has all of Lambda's behavior.
-    pub(crate) fn follows_lambda(&self) -> bool {
-        matches!(self, Self::FunctionUrl(version) if version.has(Difference::FunctionUrls))
+        matches!(self, Self::FunctionUrl)
     }
 
     /// Whether the request's only ID is the short one.
     pub(crate) fn has_short_ids(&self) -> bool {
-        self.is_http() && !self.follows_lambda()
+        matches!(self, Self::Http)
     }
 
     /// Whether the API is a WebSocket API.

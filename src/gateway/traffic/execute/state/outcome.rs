@@ -350,8 +350,8 @@ impl Outcome {
     pub(crate) fn mark(&self, reply: &mut Reply) {
         match self.context.kind {
             ApiKind::Rest => self.mark_for_rest_api(reply),
-            ApiKind::FunctionUrl(_) if self.context.kind.follows_lambda() => {}
-            ApiKind::Http | ApiKind::FunctionUrl(_) => self.mark_for_http_api(reply),
+            ApiKind::FunctionUrl => {}
+            ApiKind::Http => self.mark_for_http_api(reply),
             ApiKind::WebSocket(_) => self.mark_event(reply),
         }
         self.report_limits(&mut reply.headers);

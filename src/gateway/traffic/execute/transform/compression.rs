@@ -21,7 +21,6 @@ use crate::execute::state::{Context, Located};
 use crate::message::Refusal;
 use turnpike_http::memory::{self, Charge};
 use turnpike_http::{Body, BodyError, ByteStream, FieldValue, Headers, Known, Reply};
-use turnpike_model::rest::behavior::Difference;
 
 /// Length of the pieces in which a body is compressed, in bytes. Other requests run between two
 /// pieces.
@@ -252,11 +251,10 @@ pub(crate) async fn deflate(reply: &mut Reply, context: &Context) -> Result<(), 
         return Ok(());
     }
     let request = context.head();
-    let weakens = context.behavior().has(Difference::WeakEtags);
     // These responses describe a complete one, so they need its `Vary` and its `ETag`.
     if matches!(reply.status, StatusCode::PARTIAL_CONTENT | StatusCode::NOT_MODIFIED) {
         vary_by(Known::AcceptEncoding, &mut reply.headers);
-        let is_held = |tag: &String| weakens && request.headers.lists("if-none-match", tag);
+        let is_held = |tag: &String| request.headers.lists("if-none-match", tag);
         if let Some(tag) = weak_etag(&reply.headers).filter(is_held) {
             reply.headers.set(Known::Etag, FieldValue::trusted(&tag));
         }
@@ -288,12 +286,10 @@ pub(crate) async fn deflate(reply: &mut Reply, context: &Context) -> Result<(), 
         reply.body = deflated(reply.body.take(), coding, charge);
         reply.headers.remove(Known::ContentLength);
         reply.headers.append(Known::ContentEncoding, coding.name());
-        if weakens {
-            // Ranges and strong tags refer to the backend's bytes (RFC 9110, 8.8.1 and 14.1.2).
-            reply.headers.remove("accept-ranges");
-            if let Some(tag) = weak_etag(&reply.headers) {
-                reply.headers.set(Known::Etag, FieldValue::trusted(&tag));
-            }
+        // Ranges and strong tags refer to the backend's bytes (RFC 9110, 8.8.1 and 14.1.2).
+        reply.headers.remove("accept-ranges");
+        if let Some(tag) = weak_etag(&reply.headers) {
+            reply.headers.set(Known::Etag, FieldValue::trusted(&tag));
         }
     }
     Ok(())

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use http::HeaderValue;
 
 use crate::execute::state::{Context, NAMES, Overrides};
-use crate::message::DescribedCertificate;
+use crate::message::ClientCertificate;
 use turnpike_http::{Headers, Name};
 use turnpike_mapping::document::Document;
 use turnpike_mapping::input::{Input, Parameters, Request};
@@ -160,7 +160,7 @@ fn identity(context: &Context) -> Value {
 }
 
 /// `$context.identity.clientCert`.
-fn client_certificate(certificate: DescribedCertificate<'_>) -> Value {
+fn client_certificate(certificate: &ClientCertificate) -> Value {
     let member = |name: &'static str| {
         let value = certificate.member(name).map_or(Value::Null, |value| Value::from(&*value));
         (name.rsplit('.').next().unwrap_or(name).into(), value)

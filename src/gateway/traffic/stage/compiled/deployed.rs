@@ -18,11 +18,11 @@ use crate::stage::router::Router;
 use turnpike_http::client::{Identity, Kinds, Upstream};
 use turnpike_http::{Headers, Known};
 use turnpike_mapping::guards::MethodGuard;
+use turnpike_model::closure::Closure;
 use turnpike_model::cost::Costs;
 use turnpike_model::http;
 use turnpike_model::id::{AuthorizerId, DeploymentId};
 use turnpike_model::key_sources::{KeySource, KeySources};
-use turnpike_model::rest::behavior::{BehaviorVersion, Difference};
 use turnpike_model::rest::{
     ApiKeySource, AuthorizationType, EndpointType, Method, Snapshot, SnapshotResource, Strings,
     Verb,
@@ -37,8 +37,8 @@ const KEY_OF_AUTHORIZER: &str = "$context.authorizer.usageIdentifierKey";
 pub struct Deployed {
     /// Its id.
     pub deployment: DeploymentId,
-    /// The API's behavior version when it was deployed.
-    pub behavior: BehaviorVersion,
+    /// The routes that reject requests until the API is deployed again.
+    pub closures: Vec<Closure>,
     /// The API's name when it was deployed.
     pub api_name: String,
     /// The API's region, unless it follows the cluster's.
@@ -90,7 +90,6 @@ impl Deployed {
     /// `staged` gives the stage's settings for a method.
     pub(super) fn new(
         deployment: DeploymentId,
-        behavior: BehaviorVersion,
         snapshot: &Snapshot,
         variables: &Strings,
         (upstream, identity): (&Upstream, Option<&Identity>),
@@ -98,8 +97,7 @@ impl Deployed {
         mut staged: impl FnMut(&SnapshotResource, &Method) -> StageSettings,
     ) -> Self {
         let (mut router, mut all) = (Router::default(), Vec::new());
-        let tls = Kinds::new(upstream, identity)
-            .checking_names(behavior.has(Difference::CertificateNames));
+        let tls = Kinds::new(upstream, identity);
         let costs = Costs::of(&snapshot.api);
         let mut shared = Shared { models: Models::default(), tls, authorizers, costs, size: 0 };
         for resource in &snapshot.resources {
@@ -114,7 +112,7 @@ impl Deployed {
         }
         Self {
             deployment,
-            behavior,
+            closures: snapshot.closures.clone(),
             api_name: snapshot.api.name.clone(),
             region: snapshot.api.region.clone(),
             endpoint_disabled: snapshot.api.disable_execute_api_endpoint,
@@ -123,7 +121,7 @@ impl Deployed {
             resource_policy: CompiledPolicy::compile(&snapshot.api),
             variables: variables.clone(),
             key_source: snapshot.api.api_key_source,
-            key_sources: KeySources::of(&snapshot.api),
+            key_sources: KeySources::of(&snapshot.api, false),
             has_keyed_methods: all.iter().any(|method| method.api_key_required),
             has_token_holders: snapshot
                 .resources
@@ -196,13 +194,12 @@ impl Deployed {
     /// What HTTP and WebSocket APIs have in common.
     pub(super) fn without_routes(
         deployment: &DeploymentId,
-        behavior: BehaviorVersion,
         snapshot: &http::Snapshot,
         variables: &Strings,
     ) -> Self {
         Self {
             deployment: deployment.clone(),
-            behavior,
+            closures: snapshot.closures.clone(),
             api_name: snapshot.api.name.clone(),
             region: snapshot.api.region.clone(),
             endpoint_disabled: snapshot.api.disable_execute_api_endpoint,
@@ -214,7 +211,10 @@ impl Deployed {
                 KEY_OF_AUTHORIZER => ApiKeySource::Authorizer,
                 _ => ApiKeySource::Header,
             },
-            key_sources: KeySources::of(&snapshot.api),
+            key_sources: KeySources::of(
+                &snapshot.api,
+                snapshot.api.protocol == http::Protocol::Http,
+            ),
             has_keyed_methods: snapshot.routes.iter().any(|it| it.route.api_key_required),
             has_token_holders: snapshot.routes.iter().any(|it| {
                 it.route.api_key_required && it.route.authorization == http::AuthorizationType::Jwt

@@ -10,7 +10,6 @@ use crate::stage::throttle::MethodSettings;
 use turnpike_model::http::{ResponseCache, RouteSettings};
 use turnpike_model::id::DeploymentId;
 use turnpike_model::rest::Strings;
-use turnpike_model::rest::behavior::BehaviorVersion;
 
 /// Everything that a compiled deployment depends on.
 #[derive(PartialEq)]
@@ -19,8 +18,6 @@ pub(crate) struct Inputs {
     pub(super) deployment: DeploymentId,
     /// The commit that wrote its snapshot.
     pub(super) revision: u64,
-    /// The behavior version of a snapshot that states none.
-    pub(super) origin: BehaviorVersion,
     /// The stage's variables, with the canary's overrides if it is on this side.
     pub(super) variables: Strings,
     /// The stage's settings.

@@ -49,12 +49,10 @@ use turnpike_model::connection::{ConnectionId, PASSTHROUGH_TAG, is_resumable, st
 use turnpike_model::cost::Costs;
 use turnpike_model::http::{self, RouteSettings};
 use turnpike_model::id::{ApiId, DeploymentId, StageName, is_url_id};
-use turnpike_model::rest::behavior::BehaviorVersion;
 use turnpike_model::rest::{
     self, Canary, History, Method, PastDeployment, Snapshot, SnapshotResource, Stage, Strings,
     USAGE_IDENTIFIER_TAG, UsageIdentifier,
 };
-use turnpike_model::tags;
 use turnpike_observe::access_log::{AccessLog, needs_details};
 
 pub use authorizer::{CompiledAuthorizer, PermissionCache};
@@ -132,8 +130,6 @@ pub(super) struct Sources<'a, S, T> {
     /// The snapshots are decoded only if they have to be compiled.
     pub(super) base: EncodedDocument<T>,
     pub(super) canary: Option<EncodedDocument<T>>,
-    /// The behavior version of a snapshot that states none.
-    pub(super) origin: BehaviorVersion,
     /// The settings of connections to backends.
     pub(super) upstream: &'a Upstream,
     /// The client certificate for backends.
@@ -161,7 +157,6 @@ struct Common<'a> {
     monitoring: &'a Monitoring,
     access_log: Option<&'a rest::AccessLog>,
     canary: Option<&'a Canary>,
-    /// The tags that act, by their keys.
     tags: &'a Strings,
 }
 
@@ -184,7 +179,7 @@ impl CompiledStage {
             monitoring: &Monitoring::of_methods(api, stage),
             access_log: stage.access_log.as_ref(),
             canary: stage.canary.as_ref(),
-            tags: &tags::acting(stage),
+            tags: &stage.tags,
         };
         Self::compile(sources, &common, compile_methods, carried_over)
     }
@@ -212,7 +207,7 @@ impl CompiledStage {
             monitoring: &Monitoring::of_routes(api, stage),
             access_log: stage.access_log.as_ref(),
             canary: stage.canary.as_ref(),
-            tags: &tags::acting(stage),
+            tags: &stage.tags,
         };
         Self::compile(sources, &common, compile_routes, carried_over)
     }
@@ -228,7 +223,6 @@ impl CompiledStage {
             let inputs = Inputs {
                 deployment: id.clone(),
                 revision: snapshot.revision(),
-                origin: sources.origin,
                 variables,
                 settings: common.settings.clone(),
                 certificate: sources.certificate,
@@ -311,8 +305,7 @@ impl CompiledStage {
         let authorizers = HashMap::new();
         let staged = |_: &_, _: &_| StageSettings::default();
         let id = DeploymentId::new("");
-        let behavior = snapshot.api.behavior_or(BehaviorVersion::NEWEST);
-        let base = Deployed::new(id, behavior, snapshot, variables, tls, authorizers, staged);
+        let base = Deployed::new(id, snapshot, variables, tls, authorizers, staged);
         Self {
             api: snapshot.api.id.clone(),
             name: StageName::new("test-invoke-stage"),
@@ -411,7 +404,7 @@ impl CompiledStage {
 }
 
 /// The stage's usage identifier. A tag without effect is logged, not rejected, because tools may
-/// create a stage before its routes. An invalid tag can only come from an earlier release.
+/// create a stage before its routes.
 fn usage_identifier(
     common: &Common<'_>,
     base: &Deployed,
@@ -446,7 +439,7 @@ fn compile_methods(
     inputs: &Inputs,
     carried_over: &mut CarriedOver,
 ) -> Deployed {
-    let Sources { api, stage, origin, .. } = *sources;
+    let Sources { api, stage, .. } = *sources;
     let Inputs { deployment, variables, .. } = inputs;
     let tls = (sources.upstream, sources.identity.as_ref());
     let context = SideContext {
@@ -464,8 +457,7 @@ fn compile_methods(
     let staged = |resource: &SnapshotResource, method: &Method| {
         carried_over.method_settings(&context, resource, method)
     };
-    let behavior = snapshot.api.behavior_or(origin);
-    Deployed::new(deployment.clone(), behavior, snapshot, variables, tls, authorizers, staged)
+    Deployed::new(deployment.clone(), snapshot, variables, tls, authorizers, staged)
 }
 
 /// Compiles a deployment of an HTTP or a WebSocket API for one side of a stage.
@@ -477,8 +469,7 @@ fn compile_routes(
 ) -> Deployed {
     let (Sources { api, stage, .. }, Inputs { deployment, variables, .. }) = (sources, inputs);
     let mut tls = Kinds::new(sources.upstream, sources.identity.as_ref());
-    let behavior = snapshot.api.behavior_or(sources.origin);
-    let mut deployed = Deployed::without_routes(deployment, behavior, snapshot, variables);
+    let mut deployed = Deployed::without_routes(deployment, snapshot, variables);
     if snapshot.api.protocol == http::Protocol::WebSocket {
         let staged = |route: &http::Route| carried_over.route_settings(stage, &route.key);
         deployed.routes = Some(Routes::new(snapshot, variables, &mut tls, staged));

@@ -1,4 +1,4 @@
-//! Enrolls a new token holder in the usage plan that has the tag `token-holders`.
+//! Enrolls a new token holder in the usage plan that has the tag `turnpike:token-holders`.
 //!
 //! Enrollment writes the same documents as CreateApiKey and CreateUsagePlanKey. Quotas, rates and
 //! all management operations therefore treat the holder like any other key.
@@ -13,7 +13,6 @@ use crate::usage::rates::waiters::Waiter;
 use turnpike_catalog::{Catalog, Documents, Edit, Error, JoinError, Key, Stored, keys};
 use turnpike_model::id::{ApiId, ApiKeyId, StageName, UsagePlanId};
 use turnpike_model::rest::{ApiKey, HolderValue, UsagePlan, holder_limit};
-use turnpike_model::tags;
 
 /// Maximum number of requests that wait for an enrollment on one worker.
 const MAX_WAITING: usize = 1000;
@@ -46,13 +45,15 @@ pub(crate) enum NotEnrolled {
     Disabled(ApiKeyId),
     #[error(
         "the token holder has no API key in a usage plan of the stage, and none of these plans has \
-         the tag token-holders"
+         the tag turnpike:token-holders"
     )]
     NoPlan,
-    #[error("usage plans {0} and {1} both have the tag token-holders; remove it from one of them")]
+    #[error(
+        "usage plans {0} and {1} both have the tag turnpike:token-holders; remove it from one of them"
+    )]
     Ambiguous(UsagePlanId, UsagePlanId),
     #[error(
-        "usage plan {0} has reached its limit of {1} keys; raise its tag token-holders, or delete \
+        "usage plan {0} has reached its limit of {1} keys; raise its tag turnpike:token-holders, or delete \
          unused keys"
     )]
     Full(UsagePlanId, u64),
@@ -155,7 +156,7 @@ fn open_plan(
     let mut open: Option<(Stored<UsagePlan>, u64)> = None;
     for id in documents.list(&keys::plans_of_stage(holder.api, holder.stage))? {
         let Some(plan) = documents.get(&keys::usage_plan(&id.value))? else { continue };
-        let Ok(Some(limit)) = holder_limit(&tags::acting(&plan.value)) else { continue };
+        let Ok(Some(limit)) = holder_limit(&plan.value.tags) else { continue };
         if let Some((other, _)) = open.replace((plan, limit)) {
             return Err(NotEnrolled::Ambiguous(other.value.id, id.value));
         }

@@ -5,7 +5,7 @@
 //! 1. **A request that was not admitted is never billed.** The catalog's usage is the sum of the nodes'
 //!    reports. Each report names the one before it, and is committed with a receipt, so it counts once.
 //!    A node drops counts if it cannot prove that they are unreported.
-//! 2. **A quota is never exceeded**, except with `availability=prefer-serving`. Each node has a *seat*,
+//! 2. **A quota is never exceeded**, except with `turnpike:availability=prefer-serving`. Each node has a *seat*,
 //!    and each seat has a *claim* on each key: the most that it may admit without a report. A node uses
 //!    its claim only if, in its copy of the catalog, the counts and all claims fit into the quota. An
 //!    old copy is safe too, because every later one has that claim or the counts that replaced it.

@@ -11,7 +11,7 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 
 use super::node::{Disk, Node};
-use super::oracle::{Entry, Key, Oracle, Rules, SUNDAY};
+use super::oracle::{Key, Oracle, Rules, SUNDAY};
 use crate::usage::limits::{Limits, trial_plan};
 use turnpike_catalog::usage::{Account, Terms, date_of};
 use turnpike_catalog::{Edit, Error, Proposal, TestCatalog, keys};
@@ -74,11 +74,10 @@ impl World {
         let plans = [0, 1, 2].map(|number| {
             let mut plan = UsagePlan { id: names((number, 0)).0, ..trial_plan(quota(large)) };
             if number == 1 && random.random_bool(0.3) {
-                plan.tags.insert("availability".into(), "prefer-serving".into());
+                plan.tags.insert("turnpike:availability".into(), "prefer-serving".into());
             }
             if number != FAR.0 {
                 plan.tags.insert(COUNTS_TAG.into(), measure.to_string());
-                plan.active_tags.insert(COUNTS_TAG);
             }
             Limits::new(plan)
         });

@@ -13,7 +13,6 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 use turnpike_cluster::{Cluster, Message, NodeId};
-use turnpike_model::tags::acting;
 
 use super::host::{Host, Readiness, Request, Response};
 use super::operation::{Ending, Process};
@@ -288,9 +287,7 @@ impl Host for ClusterHost {
                 return false;
             }
             let key = keys::api_stage(&ApiId::new(&*stage.api), &StageName::new(&*stage.stage));
-            self.catalog
-                .get(&key)
-                .is_ok_and(|it| it.is_none_or(|it| !is_resumable(&acting(&it.value))))
+            self.catalog.get(&key).is_ok_and(|it| it.is_none_or(|it| !is_resumable(&it.value.tags)))
         })
     }
 

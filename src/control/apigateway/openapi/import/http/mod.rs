@@ -21,7 +21,6 @@ use turnpike_model::annotations::Annotations;
 use turnpike_model::http::{FEATURES_TAG, KEY_FROM_AUTHORIZER, KEY_FROM_HEADER, RestFeature};
 use turnpike_model::id::ApiId;
 use turnpike_model::rest::Strings;
-use turnpike_model::tags::{ActiveTags, acting};
 use turnpike_model::work;
 
 /// An HTTP API as a document describes it.
@@ -71,7 +70,6 @@ struct HttpReader<'a> {
     common: Reader<'a>,
     /// The API's tags. Once the document's have been read, only those that act.
     tags: Strings,
-    active: ActiveTags,
     described: HttpDescription,
 }
 
@@ -80,7 +78,7 @@ struct HttpReader<'a> {
 pub(crate) fn read(
     text: &str,
     options: &Options,
-    (tags, active): (Strings, ActiveTags),
+    tags: Strings,
 ) -> Result<(HttpDescription, Report), String> {
     let document = parse(text.as_bytes(), options)?;
     let common = Reader::new(&document, options)?;
@@ -89,7 +87,7 @@ pub(crate) fn read(
             "{INVALID}\n\tthe document is Swagger 2.0, but HTTP APIs require OpenAPI 3.0"
         ));
     }
-    let mut reader = HttpReader { common, tags, active, described: HttpDescription::default() };
+    let mut reader = HttpReader { common, tags, described: HttpDescription::default() };
     reader.read_tags();
     reader.read_settings();
     reader.read_authorizers();
@@ -105,10 +103,8 @@ pub(crate) fn read(
 /// The problems for which an API with these tags would reject a document, as far as they show
 /// without a cluster.
 pub fn problems_of_http_api(text: &str, tags: &Strings) -> Vec<String> {
-    let mut active = ActiveTags::default();
-    tags.keys().for_each(|name| active.insert(name));
     let options = Options::new(ApiId::new("unknown"), "", "");
-    let read = read(text, &options, (tags.clone(), active));
+    let read = read(text, &options, tags.clone());
     read.map_or_else(|problem| vec![problem], |(_, report)| report.problems())
 }
 
@@ -126,8 +122,6 @@ impl HttpReader<'_> {
             self.described.tags.extend(read);
         }
         self.tags.extend(self.described.tags.clone());
-        self.described.tags.keys().for_each(|name| self.active.insert(name));
-        self.tags = acting(&(&self.tags, &self.active));
     }
 
     fn read_settings(&mut self) {

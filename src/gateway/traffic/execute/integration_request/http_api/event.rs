@@ -22,7 +22,6 @@ use crate::stage::{Mappings, Payload, media_type};
 use turnpike_http::{Body, FieldValue, Headers, Known};
 use turnpike_mapping::path;
 use turnpike_mapping::query::Query;
-use turnpike_model::rest::behavior::Difference;
 use turnpike_observe::execution_log::{is_secret, mask};
 
 /// Names with all their values.
@@ -127,10 +126,7 @@ impl Event<'_> {
             query.entry(name.to_owned()).or_default().push(value.to_owned());
         }
         let mut event = match self.payload {
-            Payload::V1 if self.context.behavior().has(Difference::HeaderNames) => {
-                self.version_1(request, &capitalize(&request.headers, headers), &query)
-            }
-            Payload::V1 => self.version_1(request, &headers, &query),
+            Payload::V1 => self.version_1(request, &capitalize(&request.headers, headers), &query),
             Payload::V2 => self.version_2(request, headers, &query),
         };
         let parameters = self.context.path_parameters().iter();
@@ -184,7 +180,7 @@ impl Event<'_> {
             "queryStringParameters": joined(query),
             "requestContext": without_nulls(context),
         });
-        if self.context.kind.follows_lambda() {
+        if self.context.kind.is_function_url() {
             let cookie = cookie.map(|lines| lines.join(","));
             function_url::adapt_event(&mut event, self.context, self.path, cookie);
         }

@@ -15,7 +15,7 @@ use super::socket_event::SocketEvent;
 use super::trace::Trace;
 use crate::authorizer::Authorized;
 use crate::execute::headers::trace_id;
-use crate::message::{DescribedCertificate, Head, Peer, Request, TlsClient, Via};
+use crate::message::{ClientCertificate, Head, Peer, Request, TlsClient, Via};
 use crate::stage::{BasePaths, CompiledMethod, CompiledStage, Deployed, PathParameters, Side};
 use crate::usage::KeyAccess;
 use turnpike_http::{FieldValue, Headers, Known, grpc};
@@ -23,7 +23,6 @@ use turnpike_iam::KnownCaller;
 use turnpike_mapping::input::Parameters;
 use turnpike_mapping::query::Query;
 use turnpike_model::rest::Strings;
-use turnpike_model::rest::behavior::BehaviorVersion;
 use turnpike_observe::execution_log::Secrets;
 use turnpike_observe::per_thread::Local;
 
@@ -144,8 +143,8 @@ impl Context {
     }
 
     /// The caller's certificate. What was presented to another domain name is none.
-    pub(crate) fn certificate(&self) -> Option<DescribedCertificate<'_>> {
-        Some(self.client.as_ref()?.certificate()?.described(self.behavior()))
+    pub(crate) fn certificate(&self) -> Option<&ClientCertificate> {
+        self.client.as_ref()?.certificate()
     }
 
     /// Notes that another side of the stage serves the request, which has other methods.
@@ -296,11 +295,6 @@ impl Context {
     /// The deployment that handles the request.
     pub(crate) fn deployed(&self) -> Option<&Deployed> {
         self.stage.as_ref().map(|(stage, side)| stage.deployed(*side))
-    }
-
-    /// The behavior version of the deployment, or the newest one before a stage is found.
-    pub(crate) fn behavior(&self) -> BehaviorVersion {
-        self.deployed().map_or(BehaviorVersion::NEWEST, |deployed| deployed.behavior)
     }
 
     /// The method, once it is found.

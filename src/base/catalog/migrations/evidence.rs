@@ -2,21 +2,22 @@
 //!
 //! 0.2.0 and 0.3.0 store an API identically, so other documents decide. A cluster that 0.3.0 created
 //! has throttle settings. The audit trail of 0.3.0 has the responses of calls, and that of 0.2.0 has
-//! none. The trail expires, so the first node that starts stores the conclusion.
+//! none. The trail expires, so the leader stores the conclusion.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Deserialize;
+use serde_json::Value;
 
-use crate::inventory::scan;
-use crate::release::Release;
-use turnpike_audit::Event;
-use turnpike_catalog::{Document, keys};
-use turnpike_cluster::Cluster;
-use turnpike_model::id::ApiId;
+use super::versions::Version;
+use super::{Migration, Origins, Progress};
+use crate::{Document, keys};
+use turnpike_cluster::{Cluster, ReleaseNumber};
+use turnpike_model::json::{items, text};
 use turnpike_model::rest::Strings;
-use turnpike_model::rest::behavior::{BehaviorVersion, Origins};
 
+/// Number of documents that are read under the catalog's lock at a time. Deployments come from the disk.
+const PIECE: usize = 100;
 /// The prefixes of documents that no release before 0.3.0 wrote.
 const ADDED_IN_0_3: [&str; 7] =
     ["acls/", "balancers/", "eventsources/", "layers/", "migrations/", "portalsites/", "triggers/"];
@@ -29,10 +30,11 @@ const CREATIONS: [&str; 4] = ["CreateApi", "CreateRestApi", "ImportApi", "Import
 #[derive(Default)]
 pub struct Evidence {
     stored: Option<Origins>,
+    progress: Option<Progress>,
     /// The creation time of each API that states no version, in seconds since 1970.
-    unstated: BTreeMap<ApiId, i64>,
+    unstated: BTreeMap<String, i64>,
     /// The versions in the tags of these APIs. Their deployments may be older than the tags.
-    tagged: BTreeMap<ApiId, BehaviorVersion>,
+    tagged: BTreeMap<String, Version>,
     has_apis_or_functions: bool,
     has_throttling: bool,
     /// Whether 0.3.0 or a later release has written anything.
@@ -48,9 +50,9 @@ pub struct Evidence {
 /// The members that matter in the document of an API or a function.
 #[derive(Deserialize)]
 struct Head {
-    id: Option<ApiId>,
+    id: Option<String>,
     created: Option<i64>,
-    behavior: Option<BehaviorVersion>,
+    behavior: Option<Version>,
     #[serde(default)]
     tags: Strings,
     /// Only since 0.3.0.
@@ -61,7 +63,7 @@ struct Head {
 
 impl Evidence {
     /// Reads a node's documents. It reads the audit trail only if the conclusion depends on it.
-    pub fn of_cluster(cluster: &Cluster) -> Self {
+    pub(super) fn of_cluster(cluster: &Cluster) -> Self {
         let mut evidence = Self::default();
         let found: Vec<_> = cluster.read(|view| {
             let origins = keys::origins();
@@ -86,6 +88,7 @@ impl Evidence {
     pub fn add(&mut self, key: &str, value: &[u8]) {
         match key.split('/').collect::<Vec<_>>()[..] {
             ["origins"] => self.stored = Origins::decode(value).ok(),
+            ["format"] => self.progress = Progress::decode(value).ok(),
             ["throttling"] => (self.has_throttling, self.has_newer) = (true, true),
             ["apis" | "restapis" | "functions", _] => {
                 if let Ok(head) = serde_json::from_slice(value) {
@@ -93,8 +96,8 @@ impl Evidence {
                 }
             }
             _ if key.starts_with(CHANGES) => {
-                if let Ok(event) = Event::decode(value) {
-                    self.add_event(event);
+                if let Ok(event) = serde_json::from_slice(value) {
+                    self.add_event(&event);
                 }
             }
             _ => self.has_newer |= ADDED_IN_0_3.iter().any(|prefix| key.starts_with(prefix)),
@@ -105,36 +108,43 @@ impl Evidence {
         self.has_apis_or_functions = true;
         self.has_newer |= behavior.is_some() || region.is_some() || is_published.is_some();
         if let (Some(id), Some(created), None) = (id, created, behavior) {
-            self.newer_apis.extend(region.map(|_| id.to_string()));
-            self.tagged.extend(BehaviorVersion::of_tags(&tags).map(|it| (id.clone(), it)));
+            self.newer_apis.extend(region.map(|_| id.clone()));
+            self.tagged.extend(Version::of_tags(&tags).map(|it| (id.clone(), it)));
             self.unstated.insert(id, created);
         }
     }
 
-    fn add_event(&mut self, event: Event) {
-        let name = event.attribute("EventName").unwrap_or_default();
+    fn add_event(&mut self, event: &Value) {
+        let name = text(&event["record"]["eventName"]);
         let (creates_api, deploys) = (CREATIONS.contains(&name), name == "CreateDeployment");
-        let earliest = |known: Option<u64>| Some(known.unwrap_or(u64::MAX).min(event.micros));
-        if event.is_open || !event.record["responseElements"].is_null() {
+        let micros = event["micros"].as_u64().unwrap_or(u64::MAX);
+        let earliest = |known: Option<u64>| Some(known.unwrap_or(u64::MAX).min(micros));
+        if event["is_open"] == true || !event["record"]["responseElements"].is_null() {
             (self.has_newer, self.first_newer) = (true, earliest(self.first_newer));
             if creates_api {
-                let apis =
-                    event.resources.into_iter().filter(|it| it.resource_type.ends_with("Api"));
-                self.newer_apis.extend(apis.map(|api| api.resource_name));
+                let resources = items(&event["resources"]).iter();
+                let apis = resources.filter(|it| text(&it["ResourceType"]).ends_with("Api"));
+                self.newer_apis.extend(apis.map(|api| text(&api["ResourceName"]).to_owned()));
             }
         } else if creates_api || deploys {
             self.first_older = earliest(self.first_older);
         }
     }
 
-    /// Notes a release that has served these documents, although it may have written none.
-    pub fn served_by(&mut self, release: Release) {
-        self.has_newer |= release == Release::V0_3;
+    /// Notes the release that made a backup. It has served the documents, but may have written none.
+    pub fn served_by(&mut self, release: &str) {
+        self.has_newer |= ReleaseNumber::parse(release) >= Some(ReleaseNumber(0, 3, 0));
     }
 
-    /// Returns `true` if the documents include the origins themselves.
-    pub fn is_stored(&self) -> bool {
-        self.stored.is_some()
+    /// The migration that these documents need.
+    pub fn migration(&self) -> Migration {
+        let progress = self.progress.clone().unwrap_or_default();
+        Migration { progress, origins: self.origins().unwrap_or_default().into() }
+    }
+
+    /// The number of documents that only the migrations read.
+    pub(super) fn own_documents(&self) -> u64 {
+        u64::from(self.stored.is_some()) + u64::from(self.progress.is_some())
     }
 
     fn needs_record(&self) -> bool {
@@ -142,34 +152,51 @@ impl Evidence {
     }
 
     /// The origins, or `None` if nothing depends on them, as in a new cluster.
-    pub fn origins(&self) -> Option<Origins> {
-        if self.stored.is_some() || !self.needs_record() {
+    pub(super) fn origins(&self) -> Option<Origins> {
+        if self.stored.is_some()
+            || !self.needs_record()
+            || self.progress.as_ref().is_some_and(Progress::is_finished)
+        {
             return self.stored.clone();
         }
         let upgrade = self.first_newer.unwrap_or(u64::MAX);
         // A call of 0.3.0 that fails after its commit has no response either, but comes later.
         let is_upgraded = !self.has_throttling || self.first_older.is_some_and(|it| it < upgrade);
-        let inferred = |api: &ApiId, created: i64| {
+        let inferred = |api: &String, created: i64| {
             let created = u64::try_from(created).unwrap_or_default().saturating_mul(1_000_000);
             if !self.has_newer {
-                BehaviorVersion::V0_2
+                Version::V0_2
             } else if is_upgraded && created <= upgrade && !self.newer_apis.contains(api.as_str()) {
-                BehaviorVersion::V0_2Plus
+                Version::V0_2Plus
             } else {
-                BehaviorVersion::V0_3
+                Version::V0_3
             }
         };
         let apis = self.unstated.iter().map(|(api, created)| {
             (api.clone(), self.tagged.get(api).copied().unwrap_or_else(|| inferred(api, *created)))
         });
-        let apis = apis.filter(|(_, version)| *version != BehaviorVersion::V0_3).collect();
+        let apis = apis.filter(|(_, version)| *version != Version::V0_3).collect();
         Some(Origins { apis, skipped_0_3: !self.has_newer })
+    }
+}
+
+/// Visits all of a node's documents under a prefix, outside the catalog's lock.
+pub(super) fn scan(cluster: &Cluster, prefix: &str, mut visit: impl FnMut(&str, &[u8])) {
+    let mut after = String::new();
+    loop {
+        let piece: Vec<_> =
+            cluster.read(|view| view.scan_after(prefix, &after).take(PIECE).collect());
+        let Some((last, _)) = piece.last() else { return };
+        after = last.to_string();
+        for (key, document) in &piece {
+            visit(key, &document.value);
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use serde_json::json;
 
     use super::*;
 
@@ -249,7 +276,7 @@ mod tests {
                 evidence.add(&key, value.to_string().as_bytes());
             }
             let versions =
-                |it: Origins| ["a", "b"].map(|id| it.of(&ApiId::new(id)).as_str()).join(" ");
+                |it: Origins| ["a", "b"].map(|id| text(&json!(it.of(id))).to_owned()).join(" ");
             assert_eq!(evidence.origins().map(versions).as_deref(), expected, "{case}");
         }
     }
