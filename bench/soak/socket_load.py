@@ -72,7 +72,7 @@ def grpc_calls(rig: Rig) -> Step:
 
 def tunnels(rig: Rig) -> Step:
     api = front(rig.nodes, rig.origin)
-    api.tag_stage({"websocket-passthrough": "on"})
+    api.tag_stage({"turnpike:websocket-passthrough": "on"})
     connections = Connections(rig, lambda node: Socket(node, api.id, "chat"))
 
     def step(number: int) -> None:

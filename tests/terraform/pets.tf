@@ -97,7 +97,7 @@ resource "aws_api_gateway_stage" "prod" {
   description   = "the stage"
   variables     = { shelf = "top" }
   # A new deployment gets half of the requests until somebody promotes it.
-  tags = { team = "pets", canary-rollout = "steps=50 hold=1h" }
+  tags = { team = "pets", "turnpike:canary-rollout" = "steps=50 hold=1h" }
 }
 
 resource "aws_api_gateway_method_settings" "all" {

@@ -171,7 +171,7 @@ impl Admin {
     pub(crate) async fn pass_websockets(&self, api: &Api) -> anyhow::Result<()> {
         let arn = format!("arn:aws:apigateway:us-east-1::/restapis/{}/stages/{STAGE}", api.id);
         let path = format!("/tags/{}", arn.replace(':', "%3A").replace('/', "%2F"));
-        let tags = json!({ "tags": { "websocket-passthrough": "on" } });
+        let tags = json!({ "tags": { "turnpike:websocket-passthrough": "on" } });
         self.send(Method::PUT, &path, tags.to_string()).await.map(drop)
     }
 

@@ -2,7 +2,7 @@
 openapi: 3.0.1
 info: { title: everything, version: 1.10, description: Café orders }
 tags:
-  - { name: rest-features, x-amazon-apigateway-tag-value: api-keys validation templates }
+  - { name: "turnpike:rest-features", x-amazon-apigateway-tag-value: api-keys validation templates }
   - { name: only groups operations }
 x-amazon-apigateway-importexport-version: 1.0
 x-amazon-apigateway-cors: { allowOrigins: ["https://a.example"], allowCredentials: true, maxAge: 60 }

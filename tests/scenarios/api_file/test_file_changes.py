@@ -153,7 +153,9 @@ def hand_changes(file, target):
         ),
         (
             "cache",
-            lambda: v2.tag_resource(ResourceArn=file.stage_arn, Tags={"response-cache": "ttl=9"}),
+            lambda: v2.tag_resource(
+                ResourceArn=file.stage_arn, Tags={"turnpike:response-cache": "ttl=9"}
+            ),
         ),
         ("limits.rate", lambda: stage(DefaultRouteSettings={"ThrottlingRateLimit": 0})),
         ("routes.ANY /.rate", lambda: stage(RouteSettings={"ANY /": {"ThrottlingBurstLimit": 0}})),

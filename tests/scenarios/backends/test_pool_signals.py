@@ -12,11 +12,10 @@ import uuid
 
 import pytest
 
-from conftest import BINARY, eventually, fetch, free_port, nodes, refused
+from conftest import BINARY, eventually, fetch, free_port, refused
 from declared_pools import Balancer, Group
 from dns_server import DnsServer
 from pools import Callers, connect, metric, named, node_with, proxy, served_by, started_targets
-from releases import THIRD, needs_third
 from server_processes import FAULTS, running
 from targets import dropping, failing, hanging, holding, ok
 from telemetry import api_of
@@ -229,19 +228,6 @@ def test_a_target_that_has_just_died_does_not_count_as_healthy(node, start):
     assert (
         "without a healthy target" in node.command("backends", "drain", name, alive.address).stderr
     )
-
-
-@needs_third
-def test_settings_are_rejected_while_a_node_would_ignore_them(tmp_path):
-    place = lambda number: {"binary": THIRD if number == 2 else BINARY}
-    with nodes(tmp_path, 2, place) as (new, _):
-        api = api_of(proxy(new, "127.0.0.1:1")("/a"))
-        for words in [
-            ["backends", "add", "mixed", f"127.0.0.1:{free_port()}", "--retries", "0"],
-            ["canary", "start", api, "prod", "--max-outcome-shift", "off"],
-            ["canary", "start", api, "prod", "--mirror", "1m", "--mirror-values"],
-        ]:
-            assert "runs a release before 0.4.0" in new.command(*words).stderr, words
 
 
 def in_terminal(node, answer, *words):

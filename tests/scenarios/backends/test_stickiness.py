@@ -8,9 +8,8 @@ import threading
 import pytest
 import socketio
 
-from conftest import BINARY, build, fetch, nodes, refused, replace
+from conftest import build, fetch, refused, replace
 from passthrough import Pool, command, front, needs_modules, node_client, node_server
-from releases import THIRD, needs_third
 from resumable import balancer, needs_clients
 
 
@@ -129,16 +128,3 @@ def test_a_cache_does_not_hand_out_the_cookie_of_another_caller(three, servers):
         restApiId=api, stageName="prod", patchOperations=replace("/*/*/caching/enabled", "true")
     )
     assert [bool(cookies(fetch(three[0].url(api, "prod", "/pets")))) for _ in "ab"] == [True, False]
-
-
-@needs_third
-def test_settings_that_an_earlier_release_would_ignore_wait_for_the_upgrade(tmp_path, backend):
-    with nodes(tmp_path, 3, lambda _: {"binary": THIRD}) as started:
-        node = started[2]
-        node.stop()
-        node.binary = BINARY
-        node.start().wait_ready()
-        for option in ("--sticky=cookie", "--protocol-version=grpc"):
-            assert "Upgrade all" in node.command("backends", "add", "early", backend, option).stderr
-        api = front([node], f"http://{backend}")
-        refused(lambda: api.tag_stage({"websocket-passthrough": "on"}), "ConflictException", 409)

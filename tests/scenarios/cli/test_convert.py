@@ -77,7 +77,7 @@ def test_there_and_back_with_the_features_of_rest(one: Node, backend: str) -> No
     assert "lost stage live" in findings and "POST /orders" not in findings
     made = client.get_api(ApiId=http)
     assert made["Name"] == "again"
-    assert made["Tags"] == {"a": "b", "rest-features": "api-keys validation templates"}
+    assert made["Tags"] == {"a": "b", "turnpike:rest-features": "api-keys validation templates"}
     check_everything(deploy(one, http))
 
 

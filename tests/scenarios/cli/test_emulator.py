@@ -29,6 +29,10 @@ def turnpike(directory, *arguments, **variables):
     )
 
 
+# Sends the calls for other services to the emulator, and not through the cluster.
+ENV = ("env", "--aws-endpoint", EMULATOR)
+
+
 @pytest.fixture
 def stopped(tmp_path):
     """The directory of a quickstart that had an emulator."""
@@ -81,7 +85,7 @@ def test_four_commands_give_an_api_a_function_and_a_table(tmp_path, moto):
 
 @pytest.mark.parametrize(("flags", "s3"), [([], EMULATOR), (["--deploy-tools"], CLUSTER)])
 def test_env_divides_the_services(stopped, monkeypatch, flags, s3):
-    printed = turnpike(stopped, "env", *flags).stdout
+    printed = turnpike(stopped, *ENV, *flags).stdout
     variables = dict(shlex.split(line)[1].split("=", 1) for line in printed.splitlines())
     for name, value in variables.items():
         monkeypatch.setenv(name, value)
@@ -94,7 +98,7 @@ def test_env_divides_the_services(stopped, monkeypatch, flags, s3):
 
 
 def test_the_provider_block_divides_the_services(stopped):
-    printed = turnpike(stopped, "env", "--shell", "terraform").stdout
+    printed = turnpike(stopped, *ENV, "--shell", "terraform").stdout
     endpoints = re.findall(r'^    (\w+) += "(.*)"$', printed, re.M)
     assert len(dict(endpoints)) == len(endpoints)
     expected = {
@@ -116,7 +120,7 @@ def test_the_sdk_of_the_serverless_framework_divides_the_services(stopped):
         for (const it of ["Lambda", "S3", "DynamoDB"]) console.log(new AWS[it]().endpoint.href);
         console.log(process.title);"""
     more = {"NODE_PATH": f"{TOOLS}/deploy/node_modules", "NODE_OPTIONS": "--title=kept"}
-    done = turnpike(stopped, "env", "--deploy-tools", "--", "node", "-e", script, **more)
+    done = turnpike(stopped, *ENV, "--deploy-tools", "--", "node", "-e", script, **more)
     assert done.stdout.split() == [f"{CLUSTER}/", f"{CLUSTER}/", f"{EMULATOR}/", "kept"], done
     preload = (stopped / ".turnpike/serverless-endpoint.cjs").read_text()
     assert preload == (ROOT / "docs/serverless-endpoint.cjs").read_text()
@@ -124,9 +128,9 @@ def test_the_sdk_of_the_serverless_framework_divides_the_services(stopped):
 
 def test_env_runs_a_command(stopped):
     script = 'echo "$AWS_ENDPOINT_URL ${AWS_SESSION_TOKEN-removed}"; exit 7'
-    done = turnpike(stopped, "env", "--", "sh", "-c", script, AWS_SESSION_TOKEN="old")
+    done = turnpike(stopped, *ENV, "--", "sh", "-c", script, AWS_SESSION_TOKEN="old")
     assert (done.returncode, done.stdout) == (7, f"{EMULATOR} removed\n")
-    done = turnpike(stopped, "env", "--", "./missing")
+    done = turnpike(stopped, *ENV, "--", "./missing")
     assert done.returncode == 1 and "can't run ./missing" in done.stderr
 
 

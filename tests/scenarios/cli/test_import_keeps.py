@@ -378,12 +378,14 @@ def test_an_option_without_effect_gets_a_warning(service):
 
 @needs_previous
 @pytest.mark.parametrize("kind", ["rest", "http"])
-def test_an_api_that_the_previous_release_imported(backend, tmp_path, kind):
+def test_an_api_that_the_previous_release_imported(backend, tmp_path, monkeypatch, kind):
     node = Node(tmp_path, 1, binary=PREVIOUS).start().wait_ready()
     try:
         service = Service(node, backend, tmp_path, kind)
         service.paths["/old"] = {"get": operation()}
-        service.imports()
+        with monkeypatch.context() as patch:
+            patch.setattr("conftest.BINARY", PREVIOUS)
+            service.imports()
         service.require_signatures("POST")
         service.set_header("GET", "x-tenant", "acme")
         node.stop()

@@ -10,7 +10,7 @@ from canaries import Backend, Callers, Stage
 from pools import started_targets
 
 QUICK = "--steps 50 --hold 1s --min-requests 10 --max-slowdown off --variable side=canary"
-TAGS = {"canary-rollout": "steps=50 hold=1s min-requests=10 max-slowdown=off"}
+TAGS = {"turnpike:canary-rollout": "steps=50 hold=1s min-requests=10 max-slowdown=off"}
 
 
 @pytest.fixture

@@ -118,7 +118,7 @@ def test_a_secret_is_given_once_and_is_not_empty(tmp_path):
     empty.write_text("\n")
     full.write_text("x" * 20)
     serve = ["serve", "--bootstrap", "--data", tmp_path / "data"]
-    for name in ["JOIN_TOKEN", "ROOT_ACCESS_KEY_ID", "ROOT_SECRET_ACCESS_KEY"]:
+    for name in ["CLUSTER_SECRET", "JOIN_TOKEN", "ROOT_ACCESS_KEY_ID", "ROOT_SECRET_ACCESS_KEY"]:
         done = turnpike(*serve, **{name: "x" * 20, f"{name}_FILE": full})
         assert done.returncode == 1
         assert f"both TURNPIKE_{name} and the file {full}" in done.stderr
@@ -130,17 +130,6 @@ def test_a_secret_is_given_once_and_is_not_empty(tmp_path):
     done = turnpike("cluster", "status", ROOT_ACCESS_KEY_ID_FILE=empty)
     assert f"in {empty}: the file is empty" in done.stderr
     assert not (tmp_path / "data").exists()
-
-
-def test_the_variable_of_the_clusters_secret_takes_precedence_over_its_file(tmp_path):
-    other = tmp_path / "other"
-    other.write_text("the secret of another cluster")
-    first = Node(tmp_path, 1).start().wait_ready()
-    second = Node(tmp_path, 2, first.address("cluster"))
-    # As nodes of release e5a54ed do it, which may have been set up with both.
-    second.start("--cluster-secret-file", str(other)).wait_ready()
-    assert "TURNPIKE_CLUSTER_SECRET is set" in second.tail()
-    assert [node.stop() for node in (second, first)] == [0, 0]
 
 
 def test_the_encryption_key_is_given_once_and_never_shown(tmp_path):

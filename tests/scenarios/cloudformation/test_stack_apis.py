@@ -181,8 +181,6 @@ def test_an_empty_schema_and_what_a_mock_drops_are_no_drift(node: Node, stack: S
     model = {"restApiId": stack.create({"Resources": resources}).ids()["Api"], "modelName": "Any"}
     client = client_of(node, "apigateway")
     assert client.get_model(**model)["schema"] == "{}"
-    released = '{"$schema":"http://json-schema.org/draft-04/schema#"}'  # as 0.2.0 stored it
-    client.update_model(**model, patchOperations=replace("/schema", released))
     assert stack.drifts() == {}
 
 

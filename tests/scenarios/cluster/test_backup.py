@@ -12,20 +12,10 @@ import botocore.credentials
 import pytest
 
 from conftest import KEY, SECRET, Node, build, eventually, fetch, nodes, plain, refused, serve
-from functions import make, package, permit
+from functions import make, permit
 from lambda_api import proxy
 from operations import CERTIFICATE, FUNCTION
-from releases import (
-    FIRST,
-    PREVIOUS,
-    RECENT,
-    SECOND,
-    THIRD,
-    needs_first,
-    needs_previous,
-    needs_second,
-    needs_third,
-)
+from releases import PREVIOUS, needs_previous
 from workload import Workload
 
 FUNCTIONS = {"environment": {"TURNPIKE_FUNCTIONS": "on"}}
@@ -306,9 +296,6 @@ def test_the_root_credentials_stay_those_of_each_cluster(tmp_path):
         pytest.param({}, {}, id="cluster secret"),
         pytest.param({}, {"TURNPIKE_ENCRYPTION_KEY": "k" * 32}, id="encryption key"),
         pytest.param({"binary": PREVIOUS}, {}, id="previous release", marks=needs_previous),
-        pytest.param({"binary": THIRD}, {}, id="0.3.0", marks=needs_third),
-        pytest.param({"binary": SECOND}, {}, id="0.2.0", marks=needs_second),
-        pytest.param({"binary": FIRST}, {}, id="0.1.0", marks=needs_first),
     ],
 )
 def test_a_different_secret_is_rejected_before_anything_is_written(tmp_path, source, environment):
@@ -361,49 +348,6 @@ def test_a_function_whose_package_is_lost_is_named(tmp_path):
         (package_file,) = node.data.glob("blob-*")
         package_file.unlink()
         assert "functions: pets." in refusal(turnpike(node, "backup", tmp_path / "backup"))
-
-
-@pytest.mark.parametrize("binary", RECENT)
-def test_backups_of_earlier_releases_are_restored_with_their_packages(tmp_path, binary):
-    file = tmp_path / "backup"
-    for name in ("previous", "present"):
-        (tmp_path / name).mkdir()
-    with nodes(tmp_path / "previous", 1, lambda _: FUNCTIONS | {"binary": binary}) as (node,):
-        api = serve_function(node)
-        made = answer(turnpike(node, "backup", file, "--output", "json"))
-        assert (made["packages"], made["absent_packages"]) == (1, 0)
-    with nodes(tmp_path / "present", 1, lambda _: FUNCTIONS) as (node,):
-        answer(turnpike(node, "restore", file, "--output", "json"))
-        assert fetch(node.url(api, "prod", "/pets")).text == "a cat"
-
-
-@needs_first
-def test_backups_of_the_first_release_are_restored_without_packages(tmp_path):
-    files = {"first": tmp_path / "first.backup", "present": tmp_path / "present.backup"}
-    place = {
-        "first": FUNCTIONS | {"binary": FIRST},
-        "present": FUNCTIONS,
-        "first again": FUNCTIONS | {"binary": FIRST},
-    }
-    for name in place:
-        (tmp_path / name).mkdir()
-    with nodes(tmp_path / "first", 1, lambda _: place["first"]) as (node,):
-        api = serve_function(node)
-        made = answer(turnpike(node, "backup", files["first"], "--output", "json"))
-        assert (made["packages"], made["absent_packages"]) == (0, 1)
-    with nodes(tmp_path / "present", 1, lambda _: place["present"]) as (node,):
-        done = turnpike(node, "restore", files["first"])
-        assert done.returncode == 0 and "upload the code of each function" in done.stdout, done
-        assert fetch(node.url(api, "prod", "/pets")).status == 500
-        client = node.client("lambda")
-        client.update_function_code(FunctionName="pets", ZipFile=package(PETS))
-        assert fetch(node.url(api, "prod", "/pets")).text == "a cat"
-        # Without functions, what is made today can be read by the first release.
-        client.delete_function(FunctionName="pets")
-        answer(turnpike(node, "backup", files["present"], "--output", "json"))
-    with nodes(tmp_path / "first again", 1, lambda _: place["first again"]) as (node,):
-        answer(turnpike(node, "restore", files["present"], "--output", "json"))
-        assert [found["id"] for found in node.client().get_rest_apis()["items"]] == [api]
 
 
 def test_a_restore_that_is_overtaken_during_its_upload_changes_no_setting(new, tmp_path):

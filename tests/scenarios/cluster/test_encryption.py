@@ -7,7 +7,6 @@ from conftest import Node, eventually, nodes, refused
 from functions import call
 from functions import make as make_function
 from plans import Load, ask, keyed_api, make_key, make_plan
-from releases import FIRST, needs_first
 from workload import leader_of
 
 ONE, TWO = (f"the operator's key number {number}, 32 characters long" for number in (1, 2))
@@ -206,23 +205,3 @@ def test_another_node_goes_on_when_the_leader_dies(tmp_path):
         assert value_of(others[1], key) == f"value-{FILES - 1:04}-{0:012}"
         leader.start().wait_ready()
         assert wait_until_complete(leader)["unreadable"] == 0
-
-
-@needs_first
-def test_the_key_waits_for_nodes_of_the_first_release(tmp_path):
-    place = lambda number: {"binary": FIRST} if number == 3 else {}
-    with nodes(tmp_path, 3, place) as cluster:
-        key, value = make_key(cluster[0].client())
-        for node in cluster[:2]:
-            restart(node, ONE)
-        expected = {cluster[2].number: "still starting, or running an earlier release"}
-        eventually(lambda: lacking(cluster[0]) == expected, what="the node that lacks the key")
-        assert value_of(cluster[2], key) == value
-        cluster[2].binary = cluster[1].binary
-        restart(cluster[2], ONE)
-        wait_until_complete(cluster[0])
-        assert value_of(cluster[2], key) == value
-        # It could not read the secrets any more.
-        assert cluster[2].stop() == 0
-        cluster[2].binary = FIRST
-        assert cluster[2].start().process.wait(60) != 0

@@ -6,7 +6,7 @@ import pytest
 
 from conftest import Node, eventually, nodes
 from plans import ask, day, keyed_api, make_key, make_plan, used
-from releases import PREVIOUS, SECOND, needs_previous, needs_second
+from releases import PREVIOUS, needs_previous
 from workload import leader_of
 
 SOON = ("--ephemeral", "--ephemeral-timeout-seconds", "3")
@@ -127,12 +127,4 @@ def test_an_ephemeral_learner_joins_and_leaves_the_previous_release(tmp_path, le
         node = learner(previous).start(*LATE).wait_ready()
         assert node.number in previous.status()["ephemeral"]
         assert node.stop() == 0, node.tail()
-        assert members(previous) == {1}
-
-
-@needs_second
-def test_release_0_2_0_rejects_an_ephemeral_learner(tmp_path, learner):
-    with nodes(tmp_path, 1, lambda _: {"binary": SECOND}) as (previous,):
-        node = learner(previous).start("--ephemeral")
-        assert node.process.wait(120) == 1 and "upgrade the voters first" in node.tail()
         assert members(previous) == {1}

@@ -160,7 +160,7 @@ def test_a_node_that_is_cut_off_spends_no_more_of_a_quota_than_it_holds(cluster,
     # One that may serve anyway does, and counts afterwards.
     client.tag_resource(
         resourceArn=f"arn:aws:apigateway:us-east-1::/usageplans/{plan}",
-        tags={"availability": "prefer-serving"},
+        tags={"turnpike:availability": "prefer-serving"},
     )
     client.update_usage(usagePlanId=plan, keyId=key, patchOperations=replace("/remaining", "1000"))
     with healed(network):

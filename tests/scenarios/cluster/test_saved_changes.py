@@ -130,7 +130,7 @@ def test_a_new_plan_waits_for_all_members_only_if_it_enrolls_token_holders(tmp_p
         late.wait_ready()
 
         late.relay.send_signal(signal.SIGSTOP)
-        for tags, waits in [({"token-holders": "9"}, True), ({}, False)]:
+        for tags, waits in [({"turnpike:token-holders": "9"}, True), ({}, False)]:
             made = leader.client().create_usage_plan(name="plan", tags=tags)
             warning = made["ResponseMetadata"]["HTTPHeaders"].get("x-turnpike-warning", "")
             assert ("did not confirm" in warning) == waits

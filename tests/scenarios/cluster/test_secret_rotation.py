@@ -9,7 +9,7 @@ import threading
 from conftest import CLUSTER_SECRET, Node, eventually, nodes, refused
 from consoles import Visitor
 from plans import ask, keyed_api, make_key, make_plan
-from releases import PREVIOUS, SECOND, needs_previous, needs_second
+from releases import founded_by_previous, needs_previous
 from workload import Threads, leader_of
 
 OLD, NEW, THIRD = CLUSTER_SECRET, "the new secret of the cluster", "the third cluster secret"
@@ -223,26 +223,15 @@ def test_a_wrong_secret_at_the_start_of_a_rotation_does_not_lock_the_right_one_o
 def test_a_member_of_the_previous_release_takes_part_in_a_rotation(tmp_path):
     place = lambda number: {
         "environment": {"TURNPIKE_NEXT_CLUSTER_SECRET": NEW},
-        **({"binary": PREVIOUS} if number == 2 else {}),
+        **founded_by_previous(number),
     }
-    with nodes(tmp_path, 3, place) as (new, previous, _):
+    with nodes(tmp_path, 3, place) as (previous, new, _):
         keys = Keys(new)
         rotate(new)
         restart(previous, NEW)
         keys.add(previous.client())
         keys.check(previous)
         keys.check(new)
-
-
-@needs_second
-def test_a_member_of_0_2_0_prevents_the_switch(tmp_path):
-    place = lambda number: {"binary": SECOND} if number == 2 else {}
-    with nodes(tmp_path, 2, place) as (new, previous):
-        keys = Keys(new)
-        restart(new, OLD, NEW)
-        rejects_rotation(new, f"node {previous.number} runs a release that cannot rotate")
-        keys.add(new.client())
-        keys.check(previous)
 
 
 def test_a_rotation_with_an_encryption_key_survives_crashes(tmp_path):

@@ -13,7 +13,6 @@ import sys
 import time
 
 import pytest
-from botocore.exceptions import ClientError
 
 import sockets
 from acl_rules import BLOCK
@@ -21,7 +20,6 @@ from conftest import BINARY, Node, eventually, fetch, nodes, serve
 from consoles import Visitor, words
 from integrations import mock
 from plans import ask, day, keyed_api, make_key, make_plan
-from releases import PREVIOUS, THIRD, needs_previous, needs_third
 from shrinking import Callers, Seller, call_open, learners, states, stop_together, throttled_api
 
 BENCHMARK = pathlib.Path(__file__).parents[3] / "bench/shrink/run"
@@ -267,79 +265,6 @@ def test_a_second_cluster_with_apis_and_a_learner_is_not_ready_when_the_peers_ca
             eventually(lambda: readiness() == 503, what="the end of the readiness")
             peers[0].kill()
             eventually(lambda: readiness() == 200, what="readiness without the calls")
-
-
-@needs_previous
-def test_the_upgrade_check_names_the_members_that_are_treated_differently(tmp_path):
-    def findings(node):
-        found = json.loads(node.command("upgrade", "check", "--output", "json").stdout)["findings"]
-        return {it["check"]: [one["id"] for one in it["subjects"]] for it in found}
-
-    with nodes(tmp_path, 3, lambda _: {"binary": PREVIOUS}) as (first, second, third):
-        assert findings(second) == {}
-        first.kill()
-        assert findings(second) == {"members-down": ["1"]}
-        second.process.send_signal(signal.SIGSTOP)
-        third.process.send_signal(signal.SIGSTOP)
-        shutil.rmtree(first.data)
-        first.start().wait_ready().client().create_rest_api(name="on purpose")
-        second.process.send_signal(signal.SIGCONT)
-        expected = {"second-cluster": ["1"], "helm-upgrade": ["upgradeCheck.acceptFindings"]}
-        eventually(lambda: findings(first) == expected, pause=0.5)
-        with learners(tmp_path, first, 2, binary=PREVIOUS):
-            assert findings(first)["learners-without-voters"] == ["2", "3"]
-
-
-def add_grpc_pool(node):
-    return node.command("backends", "add", "grpc", "127.0.0.1:1", "--protocol-version=grpc")
-
-
-@needs_third
-def test_a_member_that_is_down_counts_with_the_release_that_it_last_ran(tmp_path):
-    with nodes(tmp_path, 3, lambda _: {"binary": THIRD}) as (first, second, last):
-        for node in (first, second):
-            restart(node, BINARY)
-        assert f"Node {last.number} runs a release before 0.4.0" in add_grpc_pool(first).stderr
-        last.stop()
-        assert "release before 0.4.0" in add_grpc_pool(first).stderr
-        # The nodes that have met it forget nothing.
-        for node in (first, second):
-            restart(node, BINARY)
-        eventually(lambda: states(first)[last.number] == "silent")
-        assert "turnpike cluster remove" in add_grpc_pool(first).stderr
-
-        # A downgrade shows although the member's last record is a clean stop of this release.
-        for binary in (BINARY, THIRD):
-            restart(last, binary)
-        assert "runs a release before 0.4.0" in add_grpc_pool(first).stderr
-        restart(last, BINARY)
-        last.stop()
-        assert add_grpc_pool(first).returncode == 0
-
-
-@pytest.mark.parametrize(
-    ("binary", "is_supported"),
-    [
-        pytest.param(THIRD, False, id="0.3.0", marks=needs_third),
-        pytest.param(PREVIOUS, True, id="0.4.0", marks=needs_previous),
-    ],
-)
-def test_a_member_that_was_down_during_the_upgrade_has_the_former_release(
-    tmp_path, binary, is_supported
-):
-    with nodes(tmp_path, 1, lambda _: {"binary": binary}) as (voter,):
-        learner = Node(tmp_path, 2, join=voter.address("cluster"), binary=binary)
-        learner.start("--learner").wait_ready()
-        if is_supported:
-            eventually((voter.data / "addresses").exists)
-        learner.stop()
-        restart(voter, BINARY)
-        done = add_grpc_pool(voter)
-        assert (done.returncode == 0) == is_supported, done.stderr
-        if not is_supported:
-            create = voter.client("apigatewayv2").create_api
-            with pytest.raises(ClientError, match=r"may run a release before 0\.2\.0"):
-                create(Name="of 0.2.0", ProtocolType="HTTP")
 
 
 @pytest.mark.alone

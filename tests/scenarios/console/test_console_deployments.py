@@ -145,7 +145,9 @@ def test_the_preview_says_that_a_tag_starts_a_rollout(
     form, note = f"/restapis/{api}/stages?do=deploy", "starts a rollout for every deployment"
     assert note not in preview(root, form, stageName="prod")
     arn = f"arn:aws:apigateway:us-east-1::/restapis/{api}/stages/prod"
-    node.client().tag_resource(resourceArn=arn, tags={"canary-rollout": "steps=50 hold=1h"})
+    node.client().tag_resource(
+        resourceArn=arn, tags={"turnpike:canary-rollout": "steps=50 hold=1h"}
+    )
     assert note in preview(root, form, stageName="prod")
     assert note not in preview(root, f"/restapis/{api}/stages/prod/canary?do=start")
     # The tag has no effect on a stage with canary settings.

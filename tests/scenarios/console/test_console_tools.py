@@ -162,13 +162,13 @@ def test_an_http_route_gets_a_key_without_a_manual_tag(
     node: Node, world: World, backend: str
 ) -> None:
     client, apis = node.client("apigatewayv2"), []
-    for tags in ({"rest-features": "templates"}, {}):
+    for tags in ({"turnpike:rest-features": "templates"}, {}):
         settings = {"Name": "Paid", "ProtocolType": "HTTP", "Target": f"http://{backend}"}
         apis.append(client.create_api(**settings, Tags=tags)["ApiId"])
     route = client.get_routes(ApiId=apis[0])["Items"][0]["RouteId"]
     world.play(f"/apis/{apis[0]}/routes/{route}?do=edit", {"apiKeyRequired": True}, "required Yes")
     world.play(f"/apis/{apis[0]}/models?do=create", {"name": "Order"}, "properties")
-    features = client.get_api(ApiId=apis[0])["Tags"]["rest-features"]
+    features = client.get_api(ApiId=apis[0])["Tags"]["turnpike:rest-features"]
     assert features == "templates api-keys validation"
     world.play("/plans?do=create", {"name": "Bronze"}, "No stages", "plan")
     for api in apis:
@@ -354,13 +354,11 @@ def test_links_within_the_manual_lead_to_their_headings(world: World) -> None:
 @pytest.mark.parametrize(
     ("name", "expected"),
     [
-        ("layers", 'id="layers"'),
-        ("overload", 'id="overload"'),
-        ("architecture", 'id="terms"'),
+        ("internals.architecture", 'id="terms"'),
         ("README", '/manual/internals.README"'),
         ("internals.README", '/manual/internals.pools"'),
         ("internals.README", '/manual/README"'),
     ],
 )
-def test_the_manual_serves_former_names_and_internals(world, name, expected):
+def test_the_manual_serves_its_internals(world, name, expected):
     assert expected in world.visitor.page(f"/manual/{name}")

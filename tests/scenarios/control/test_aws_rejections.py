@@ -1,4 +1,4 @@
-"""Harmless inputs that AWS rejects: 0.2.0 accepted them, and so does a node without the flag."""
+"""Harmless inputs that AWS rejects get a warning, or an error with --aws-rejections."""
 
 import itertools
 import json
@@ -6,9 +6,8 @@ import json
 import botocore.exceptions
 import pytest
 
-from conftest import fetch, nodes
+from conftest import AS_AT_AWS, fetch, nodes, refused
 from functions import ECHO, call, make
-from releases import SECOND, needs_second
 from stacks import Stack, resource, stored
 
 TRUST = json.dumps(
@@ -27,9 +26,8 @@ names = (f"name{number}" for number in itertools.count())
 
 @pytest.fixture(scope="module")
 def start(tmp_path_factory):
-    def started(binary=None, **environment):
+    def started(**environment):
         place = {"environment": {"TURNPIKE_FUNCTIONS": "on", **environment}}
-        place |= {"binary": binary} if binary else {}
         with nodes(tmp_path_factory.mktemp("rejections"), 1, lambda _: place) as (node,):
             node.function = make(node.client("lambda"), "f", ECHO)
             yield node
@@ -45,11 +43,6 @@ def lenient(start):
 @pytest.fixture(scope="module")
 def strict(start):
     yield from start(TURNPIKE_AWS_REJECTIONS="true")
-
-
-@pytest.fixture(scope="module")
-def second(start):
-    yield from start(SECOND)
 
 
 def client(node, service):
@@ -130,12 +123,6 @@ CASES = {
 }
 
 
-@needs_second
-@pytest.mark.parametrize("case", CASES)
-def test_release_0_2_0_accepted_the_input(second, case):
-    assert CASES[case](second)["ResponseMetadata"]["HTTPStatusCode"] < 300
-
-
 @pytest.mark.parametrize("case", CASES)
 def test_the_input_gets_a_warning_or_with_the_flag_an_error(lenient, strict, case):
     response = CASES[case](lenient)
@@ -166,6 +153,20 @@ def test_a_function_is_active_and_runs_with_a_retired_runtime(lenient, strict):
     assert call(functions, "retired", {"a": 1}).json() == {"a": 1}
     updated = functions.update_function_configuration(FunctionName="retired", Timeout=9)
     assert updated["LastUpdateStatus"] == "Successful"
+
+
+def test_with_the_flag_a_function_keeps_its_retired_runtime(tmp_path):
+    with nodes(tmp_path, 1, lambda _: {"environment": {"TURNPIKE_FUNCTIONS": "on"}}) as (node,):
+        functions = node.client("lambda")
+        make(functions, "retired", ECHO, "python3.7")
+        node.stop()
+        node.environment |= AS_AT_AWS
+        node.start().wait_ready()
+        update = lambda runtime: functions.update_function_configuration(
+            FunctionName="retired", Runtime=runtime, Timeout=9
+        )
+        assert update("python3.7")["Timeout"] == 9
+        refused(lambda: update("python3.6"), "InvalidParameterValueException", 400)
 
 
 def test_a_stack_is_created_with_warnings(lenient):

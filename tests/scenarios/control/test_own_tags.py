@@ -1,4 +1,4 @@
-"""Turnpike's tags act under both names, and near misses of any setting get a warning."""
+"""Turnpike's tags act, and near misses of any setting get a warning."""
 
 import json
 
@@ -6,10 +6,9 @@ import pytest
 from cryptography import x509
 
 from certificates import Issued
-from conftest import BINARY, Node, eventually, nodes, refused, replace
+from conftest import Node, eventually, refused, replace
 from consoles import Visitor, words
 from imports import Service, operation
-from releases import PREVIOUS, needs_previous
 
 PLAN = "steps=50 hold=1h"
 ROLLOUT = "turnpike:canary-rollout"
@@ -37,19 +36,18 @@ def listed(node, *expected):
     return all(it in text for text in (doctor(node), page) for it in expected)
 
 
-@pytest.mark.parametrize("name", [ROLLOUT, "canary-rollout"])
-def test_both_names_act(service, name):
+def test_a_tag_is_validated_and_acts(service):
     service.imports()
-    refused(lambda: service.tag("/stages/live", {name: "steps=0"}), "BadRequestException", 400)
-    assert service.tag("/stages/live", {name: PLAN}) == ""
+    refused(lambda: service.tag("/stages/live", {ROLLOUT: "steps=0"}), "BadRequestException", 400)
+    assert service.tag("/stages/live", {ROLLOUT: PLAN}) == ""
     assert rolls_out(service)
 
 
 def test_a_misspelled_tag_is_stored_with_a_warning(service):
     service.imports()
     assert f"did you mean {ROLLOUT}?" in service.tag("/stages/live", {"canary-rolout": PLAN})
-    assert "a setting of REST stages" in service.tag("", {"canary-sticky": "source-ip"})
-    assert listed(service.node, service.name, "canary-rolout", "canary-sticky")
+    assert "a setting of REST stages" in service.tag("", {"turnpike:canary-sticky": "source-ip"})
+    assert listed(service.node, service.name, "canary-rolout", "turnpike:canary-sticky")
     assert "Review the warnings" in Visitor(service.node).as_root().page("/")
     assert not rolls_out(service)
     assert "canary-rolout" in service.printed
@@ -63,35 +61,6 @@ def test_the_console_has_a_field_for_each_setting(service):
     assert "Invalid value" in console.submit(form, **{ROLLOUT: "steps=0"}).text
     assert console.submit(form, **{ROLLOUT: PLAN}).status == 200
     assert rolls_out(service)
-
-
-@needs_previous
-@pytest.mark.parametrize("kind", ["rest", "http"])
-def test_an_upgrade_activates_no_stored_tag(backend, tmp_path, kind):
-    with nodes(tmp_path, 1, lambda _: {"binary": PREVIOUS}) as (node,):
-        service = Service(node, backend, tmp_path, kind)
-        service.imports()
-        service.tag("/stages/live", {ROLLOUT: PLAN, "turnpike:canary-sticky": "anything"})
-        found = json.loads(node.command("upgrade", "check", "--output", "json").stdout)["findings"]
-        (subject,) = next(it["subjects"] for it in found if it["check"] == "dormant-tags")
-        assert subject["id"] == service.id
-        node.stop()
-        node.binary = BINARY
-        node.start().wait_ready()
-        service.tag("/stages/live", {"team": "orders"})
-        assert not rolls_out(service) and listed(node, "set it again")
-        service.tag("/stages/live", {ROLLOUT: PLAN, "turnpike:canary-sticky": "anything"})
-        assert rolls_out(service)
-
-
-@needs_previous
-def test_a_new_name_is_rejected_while_a_member_would_ignore_it(backend, tmp_path):
-    place = lambda number: {"binary": PREVIOUS if number == 1 else BINARY}
-    with nodes(tmp_path, 2, place) as (_, new):
-        service = Service(new, backend, tmp_path, "rest")
-        service.imports("--quota", "5/day")
-        refused(lambda: service.tag("/stages/live", {ROLLOUT: PLAN}), "ConflictException", 409)
-        service.tag("/stages/live", {"canary-rollout": PLAN})
 
 
 @pytest.mark.parametrize(

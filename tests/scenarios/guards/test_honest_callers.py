@@ -12,12 +12,11 @@ import http_apis
 import lambda_api
 from acl_rules import ALLOW, BLOCK, has, matching, protect, protected_api, update
 from authorizers import guarded
-from conftest import BINARY, eventually, fetch, lambda_environment, nodes, refused, replace, serve
+from conftest import eventually, fetch, lambda_environment, nodes, refused, replace, serve
 from identities import policy, statement, user
 from integrations import mock, parameter
 from path_guards import ANY, LITERAL, api_arn, deploy_policy, proxied
 from plans import COMPONENTS, KEYED
-from releases import PREVIOUS, RECENT, needs_previous
 from signatures import IAM, SCHEMES, signed
 
 REMEDY = "turnpike:paths=literal"
@@ -231,23 +230,6 @@ def test_a_trace_names_the_tag_but_a_response_does_not(node, backend):
     assert REMEDY in str(json.loads(explained.stdout)["story"]) and REMEDY not in answer.text
 
 
-@pytest.mark.parametrize("binary", RECENT[1:])
-def test_a_tag_of_an_earlier_release_applies_to_the_first_request(tmp_path, backend, binary):
-    with nodes(tmp_path, 1, lambda _: {"binary": binary}) as (node,):
-        apis, tag = [make(node, backend) for make in STRICTER], node.client().tag_resource
-        for arn, *_ in apis:
-            tag(resourceArn=arn, tags=LITERAL)
-        misspelled, strict, *_ = with_routes(node, backend)
-        tag(resourceArn=misspelled, tags={"turnpike:paths": "exact"})
-        node.stop()
-        node.binary = BINARY
-        node.start().wait_ready()
-        for _, status, honest, others in apis:
-            assert ({*map(status, honest)}, {*map(status, others)}) == ({200}, {403})
-        node.client().tag_resource(resourceArn=misspelled, tags={"team": "shop"})
-        assert strict("/orders/") == 400
-
-
 def ways_to_tag(node, tags):
     first, second = node.client(), node.client("apigatewayv2")
     arn = api_arn(first.create_rest_api(name="tagged")["id"])
@@ -261,14 +243,6 @@ def ways_to_tag(node, tags):
 def test_the_tag_has_one_value(node):
     for call in ways_to_tag(node, {"turnpike:paths": "Literal"}):
         refused(call, "BadRequestException", 400)
-
-
-@needs_previous
-def test_the_tag_is_rejected_while_a_node_would_ignore_it(tmp_path):
-    place = lambda number: {"binary": PREVIOUS if number == 2 else BINARY}
-    with nodes(tmp_path, 2, place) as (new, _):
-        for call in ways_to_tag(new, LITERAL):
-            refused(call, "ConflictException", 409)
 
 
 def test_a_size_rule_stops_long_bodies_but_not_compressed_ones(node, backend):

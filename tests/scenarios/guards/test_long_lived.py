@@ -42,14 +42,14 @@ class Customer:
         self.listener = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
         self.listener.settimeout(WAIT)
         pool = Pool(node, [self.orders.address], "--protocol-version", "grpc")
-        self.api = HttpApi([node], Tags={"rest-features": "api-keys"})
+        self.api = HttpApi([node], Tags={"turnpike:rest-features": "api-keys"})
         for route, origin in {
             "$default": pool.url,
             "GET /socket": f"http://{echo}",
             "ANY /stream": f"http://127.0.0.1:{self.listener.getsockname()[1]}",
         }.items():
             self.api.route(route, url(origin), **KEYED)
-        self.api.tag_stage({"websocket-passthrough": "on"})
+        self.api.tag_stage({"turnpike:websocket-passthrough": "on"})
         self.chat = resumable.make(node, {"$connect": GRANTS | KEYED, "me": sockets.ME})
         self.stages = [(self.api.id, "$default"), (self.chat, "prod")]
         stages = [{"apiId": api, "stage": stage} for api, stage in self.stages]

@@ -10,13 +10,12 @@ from websockets.exceptions import InvalidStatus
 from websockets.sync.client import connect
 
 from acl_rules import ALLOW, BLOCK, has, protect
-from conftest import BINARY, Node, eventually, fetch, nodes, serve
+from conftest import eventually, fetch, nodes, serve
 from identities import statement, user
 from integrations import mock, parameter
 from plans import Load, make_plan
 from portal_accounts import BEHIND_PROXY, Store
 from portals import Portal, Visitor
-from releases import THIRD, needs_third
 from signatures import ROOT, sign, signed
 
 NODE_ENVIRONMENT = BEHIND_PROXY
@@ -59,16 +58,8 @@ def test_an_editor_cannot_forge_a_source_address(node):
     assert tried["status"] == 403
 
 
-@needs_third
-def test_only_portals_of_an_earlier_release_are_open_by_default(tmp_path):
-    node = Node(tmp_path, 1, binary=THIRD).start().wait_ready()
-    with contextlib.ExitStack() as stack:
-        stack.callback(node.kill)
-        old = Store(node)
-        node.stop()
-        node.binary = BINARY
-        stores = (old, Store(node.start().wait_ready()))
-        assert [it.admin("GET", "settings")["openSignUp"] for it in stores] == [True, False]
+def test_a_new_portal_is_not_open_for_sign_up(one):
+    assert Store(one).admin("GET", "settings")["openSignUp"] is False
 
 
 def test_a_portal_needs_the_permission_for_domain_names_to_take_one(node):

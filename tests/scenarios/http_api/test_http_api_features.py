@@ -13,7 +13,7 @@ JSON = "application/json"
 
 
 def test_a_quota_is_exact_across_nodes(three: list[Node], backend: str) -> None:
-    api = HttpApi(three, Tags={"rest-features": "api-keys"})
+    api = HttpApi(three, Tags={"turnpike:rest-features": "api-keys"})
     api.route("GET /pets", url(f"http://{backend}"), ApiKeyRequired=True)
     client = three[0].client()
     _, value = make_key(client, make_plan(client, api.id, "$default", quota=day(4)))
@@ -23,7 +23,7 @@ def test_a_quota_is_exact_across_nodes(three: list[Node], backend: str) -> None:
 
 
 def test_requests_are_validated_and_transformed(three: list[Node], backend: str) -> None:
-    api = HttpApi(three, Tags={"rest-features": "validation templates"})
+    api = HttpApi(three, Tags={"turnpike:rest-features": "validation templates"})
     schema = json.dumps({"type": "object", "required": ["name"]})
     api.call("create_model", Name="Pet", ContentType=JSON, Schema=schema)
     template = """{"pet": $input.json('$.name'), "at": "$input.params('shop') $context.routeKey"}"""
@@ -64,7 +64,7 @@ def test_the_cache_keeps_addresses_and_callers_apart(
     api = HttpApi(calling[:1])
     api.route("$default", function(played(functions, count)))
     assert api.ask("GET /").text != api.ask("GET /").text
-    api.tag_stage({"response-cache": "ttl=600 headers=x-tenant"})
+    api.tag_stage({"turnpike:response-cache": "ttl=600 headers=x-tenant"})
     requests = [("GET /a", {}), ("GET /b", {}), ("GET /a?vary=X-Tenant", {})]
     requests += [
         ("GET /a", {name: value})
@@ -84,7 +84,7 @@ def test_the_cache_keeps_addresses_and_callers_apart(
 def test_an_automatic_deployment_is_rolled_out(three: list[Node], backend: str) -> None:
     api = HttpApi(three)
     integration = api.route("GET /", url(f"http://{backend}/old"))
-    api.tag_stage({"canary-rollout": "steps=50 hold=1h"})
+    api.tag_stage({"turnpike:canary-rollout": "steps=50 hold=1h"})
     api.call(
         "update_integration", IntegrationId=integration, IntegrationUri=f"http://{backend}/new"
     )

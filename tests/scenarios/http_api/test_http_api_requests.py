@@ -155,7 +155,7 @@ def granted(answer: Answer) -> dict[str, str]:
 
 
 def test_the_gateway_answers_for_cors(three: list[Node], backend: str) -> None:
-    api = HttpApi(three, CorsConfiguration=CORS, Tags={"rest-features": "api-keys"})
+    api = HttpApi(three, CorsConfiguration=CORS, Tags={"turnpike:rest-features": "api-keys"})
     api.route("ANY /open", url(f"http://{backend}"))
     api.route("ANY /signed/{proxy+}", url(f"http://{backend}"), AuthorizationType="AWS_IAM")
     api.route("OPTIONS /signed/own", url(f"http://{backend}"))

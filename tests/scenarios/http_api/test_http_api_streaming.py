@@ -36,7 +36,7 @@ def is_streamed(node, api):
 def test_an_integration_streams_each_chunk_and_outlasts_its_timeout(one, server):
     api = HttpApi([one])
     integration = api.route("$default", url(server.url, TimeoutInMillis=TIMEOUT))
-    api.tag_stage({"response-cache": "ttl=60"})
+    api.tag_stage({"turnpike:response-cache": "ttl=60"})
     assert api.ask("GET /slow").status == 503
     assert set_mode(one, api.id, integration, "STREAM").json()["responseTransferMode"] == "STREAM"
 

@@ -52,7 +52,7 @@ REFUSALS = {
         ({"RouteKey": "GET /"}, "400 Target must be specified"),
         ({"Target": URL, "CorsConfiguration": OPEN}, "400 allow-credentials"),
         ({"RouteSelectionExpression": "$request.body.a"}, "400 Invalid routeSelection"),
-        ({"Tags": {"rest-features": "keys"}}, "any of 'api-keys validation templates'"),
+        ({"Tags": {"turnpike:rest-features": "keys"}}, "any of 'api-keys validation templates'"),
     ],
     "UpdateApi": [
         ({"Name": "other", "Target": "backend"}, "400 Invalid HTTP endpoint"),
@@ -77,7 +77,10 @@ REFUSALS = {
         ({"RouteKey": "GET /{a}/{a}"}, "repeats a variable"),
         ({"RouteKey": "GET /a{b}"}, "invalid characters"),
         ({"RouteKey": "ANY /$default"}, "is reserved"),
-        ({"RouteKey": "GET /b", "ApiKeyRequired": True}, "rest-features includes api-keys"),
+        (
+            {"RouteKey": "GET /b", "ApiKeyRequired": True},
+            "turnpike:rest-features includes api-keys",
+        ),
         ({"RouteKey": "GET /b", "RequestModels": {"$default": "M"}}, "includes validation"),
         ({"RouteKey": "GET /b", "AuthorizationScopes": ["a"]}, "only valid for the JWT"),
         ({"RouteKey": "GET /b", "AuthorizationType": "JWT"}, "400 Unable to update route"),
@@ -86,7 +89,7 @@ REFUSALS = {
         ({**SCOPED, "AuthorizationScopes": ["a b"]}, "400 Invalid scope"),
     ],
     "CreateIntegration": [
-        ({"IntegrationType": "MOCK"}, "rest-features includes templates"),
+        ({"IntegrationType": "MOCK"}, "turnpike:rest-features includes templates"),
         ({"IntegrationType": "AWS_PROXY", "IntegrationUri": LAMBDA}, "400 PayloadFormatVersion"),
         ({**INVOKE, "IntegrationUri": f"{LAMBDA}/policy?"}, "400 Role ARN must be specified"),
         ({**PROXY, "PayloadFormatVersion": "2.0"}, "400 Invalid payloadFormatVersion"),
@@ -118,12 +121,15 @@ REFUSALS = {
         ({**ASK, "AuthorizerResultTtlInSeconds": 1, "IdentitySource": []}, "400 Identity source"),
         ({**ASK, "IdentitySource": ["route.request.header.A"]}, "400 Invalid mapping"),
     ],
-    "CreateModel": [({"Name": "M", "Schema": "{}"}, "rest-features includes validation")],
+    "CreateModel": [({"Name": "M", "Schema": "{}"}, "turnpike:rest-features includes validation")],
     "CreateRouteResponse": [({"RouteId": "a", "RouteResponseKey": "$default"}, "HTTP protocol")],
     "CreateStage": [
         ({**LIVE, "DefaultRouteSettings": {"LoggingLevel": "INFO"}}, "400 Execution logs"),
         ({**LIVE, "RouteSettings": {"GET /none": {}}}, "404 Unable to find Route"),
-        ({**LIVE, "Tags": {"response-cache": "ttl=0"}}, "in the tag response-cache"),
+        (
+            {**LIVE, "Tags": {"turnpike:response-cache": "ttl=0"}},
+            "in the tag turnpike:response-cache",
+        ),
         ({**LIVE, "ClientCertificateId": "a"}, "cannot be set for HTTP protocol"),
     ],
     "DeleteStage": [({"StageName": "$default"}, "managed by API Gateway")],
@@ -274,11 +280,14 @@ def test_an_issuer_must_answer_and_routes_must_fit(
 def test_tags_switch_on_what_rest_apis_have(one: Node, client: BaseClient, api: dict) -> None:
     first, resource = one.client(), f"{GATEWAY}/apis/{api['ApiId']}"
     plan = {"name": "of-http", "apiStages": [{"apiId": api["ApiId"], "stage": "$default"}]}
-    assert "rest-features includes api-keys" in refusal(first, "CreateUsagePlan", **plan)
-    for at, tag in [(resource, "rest-features"), (f"{resource}/stages/$default", "response-cache")]:
+    assert "turnpike:rest-features includes api-keys" in refusal(first, "CreateUsagePlan", **plan)
+    for at, tag in [
+        (resource, "turnpike:rest-features"),
+        (f"{resource}/stages/$default", "turnpike:response-cache"),
+    ]:
         assert tag in refusal(client, "TagResource", ResourceArn=at, Tags={tag: "yes"})
     client.tag_resource(
-        ResourceArn=resource, Tags={"rest-features": "api-keys validation templates"}
+        ResourceArn=resource, Tags={"turnpike:rest-features": "api-keys validation templates"}
     )
     assert first.create_usage_plan(**plan)["apiStages"] == plan["apiStages"]
     first.flush_stage_cache(restApiId=api["ApiId"], stageName="$default")

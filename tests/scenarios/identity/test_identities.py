@@ -1,6 +1,5 @@
 """Users, groups, roles and policies through boto3, the AWS CLI, Terraform and `turnpike users`."""
 
-import itertools
 import json
 import os
 import pathlib
@@ -12,9 +11,8 @@ import botocore.exceptions
 import botocore.session
 import pytest
 
-from conftest import KEY, SECRET, Turns, eventually, fetch, nodes, plain, refused
+from conftest import KEY, SECRET, Turns, fetch, nodes, plain, refused
 from identities import ACCOUNT, adding, arn, credentials, policy, role, statement, trust, user
-from releases import FIRST, needs_first
 from terraform import configurations
 from workload import leader_of
 
@@ -312,29 +310,6 @@ def test_parameters_that_an_operation_ignores_allow_nothing(three, iam):
         ]:
             client = adding(three[1].client("iam", **made), operation, **more)
             refused(lambda: getattr(client, name)(**members), "AccessDenied", 403)
-
-
-@needs_first
-def test_identities_and_http_apis_wait_for_nodes_of_the_first_release(tmp_path):
-    place = lambda number: {"binary": FIRST} if number == 1 else {}
-    with nodes(tmp_path, 3, place) as cluster:
-        client, numbers = cluster[1].client("iam"), itertools.count()
-
-        def is_refused():
-            try:
-                client.create_user(UserName=f"early{next(numbers)}")
-            except botocore.exceptions.ClientError as error:
-                return "earlier release" in error.response["Error"]["Message"]
-
-        # A node asks the others every few seconds of which release they are.
-        eventually(is_refused, what="a refusal")
-        second = cluster[1].client("apigatewayv2")
-        for call in (
-            lambda: second.create_api(Name="early", ProtocolType="HTTP"),
-            lambda: second.create_vpc_link(Name="early", SubnetIds=["subnet-1"]),
-            lambda: second.create_portal_product(DisplayName="early"),
-        ):
-            refused(call, "ConflictException", 409)
 
 
 def test_the_secret_of_a_key_is_shown_though_a_node_does_not_confirm_it(tmp_path):

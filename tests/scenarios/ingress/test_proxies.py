@@ -220,7 +220,7 @@ def test_a_sticky_canary_follows_the_caller(site):
     api, half = path.split("/")[3], replace("/canarySettings/percentTraffic", "50")
     client.update_stage(restApiId=api, stageName="prod", patchOperations=half)
     stage = f"arn:aws:apigateway:us-east-1::/restapis/{api}/stages/prod"
-    client.tag_resource(resourceArn=stage, tags={"canary-sticky": "source-ip"})
+    client.tag_resource(resourceArn=stage, tags={"turnpike:canary-sticky": "source-ip"})
     sides = lambda: [site.via_proxy(path, {FOR: f"203.0.113.{n}"}).text for n in range(32)]
     assert set(eventually(lambda: (seen := sides()) == sides() and seen)) == {"true", "false"}
 

@@ -9,7 +9,7 @@ from conftest import Node, eventually, nodes, plain, refused
 from functions import ECHO, make
 from identities import statement, user
 from recorders import Inbox, Recorder, emulated, settings
-from releases import RECENT
+from releases import PREVIOUS, needs_previous
 from stacks import Stack, client_of, ref, resource
 
 QUEUE = "arn:aws:sqs:us-east-1:000000000000:letters"
@@ -314,9 +314,9 @@ def test_events_and_schedules_survive_the_leaders_death(clocks, tmp_path):
         refused(lambda: worker.send(client, {"fails": True}), "ServiceException", 500)
 
 
-@pytest.mark.parametrize("binary", RECENT)
-def test_older_nodes_store_the_events_of_new_ones(tmp_path, binary):
-    old = lambda number: {"environment": settings(), "binary": binary}
+@needs_previous
+def test_nodes_of_the_previous_release_store_the_events_of_new_ones(tmp_path):
+    old = lambda number: {"environment": settings(), "binary": PREVIOUS}
     with nodes(tmp_path, 2, old) as started:
         new = Node(tmp_path, 3, join=started[0].address("cluster"), environment=settings())
         try:

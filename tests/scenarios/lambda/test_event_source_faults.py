@@ -13,7 +13,7 @@ import pytest
 from conftest import BINARY, eventually, nodes
 from distant_queue import distant_queue
 from event_sources import Sources, consumer, environment, json_server
-from releases import RECENT
+from releases import PREVIOUS, needs_previous
 
 OLDEST = {"FunctionName": "relay", "StartingPosition": "TRIM_HORIZON"}
 KINESIS = "arn:aws:kinesis:us-east-1:000000000000:stream/"
@@ -258,17 +258,17 @@ def test_another_node_takes_over_without_loss_or_disorder(tmp_path, moto, fault)
             assert not set(seen()[before:]) & set(items[40:])
 
 
-@pytest.mark.parametrize("older", RECENT)
-def test_a_cluster_with_older_nodes_polls_a_stream(tmp_path, moto, older):
+@needs_previous
+def test_a_cluster_with_nodes_of_the_previous_release_polls_a_stream(tmp_path, moto):
     sources = Sources(moto)
-    place = lambda n: {"environment": environment(moto), "binary": BINARY if n == 3 else older}
+    place = lambda n: {"environment": environment(moto), "binary": BINARY if n == 3 else PREVIOUS}
     with nodes(tmp_path, 3, place) as cluster, consumer(cluster[2]) as received:
         stream = sources.stream("a", "b")
         cluster[2].client("lambda").create_event_source_mapping(EventSourceArn=stream, **OLDEST)
         assert list(map(data, received.records(stream, 2))) == ["a", "b"]
         for node in cluster:
             node.client().create_rest_api(name="still healthy")
-        # These releases log this when two nodes join at the same moment. The second one retries.
+        # That release logs this when two nodes join at the same moment. The second one retries.
         harmless = "already undergoing a configuration change"
         lines = (cluster[0].tail() + cluster[1].tail()).splitlines()
         assert not [line for line in lines if "ERROR" in line and harmless not in line]

@@ -6,11 +6,10 @@ import json
 import botocore.exceptions
 import pytest
 
-from conftest import BINARY, eventually, fetch, nodes, refused
+from conftest import eventually, fetch, nodes, refused
 from functions import ECHO, NODE, PYTHON, ROLE, call, make, package, publish
 from identities import statement, user
 from manual import block, run
-from releases import SECOND, needs_second
 from stacks import Stack, ref, resource
 from terraform import configurations
 
@@ -380,18 +379,3 @@ def test_terraform_plans_nothing_for_layers(node, client, tmp_path, backend):
         terraform.plans_nothing()
     terraform.destroy()
     assert client.list_layer_versions(LayerName="terraform-tools")["LayerVersions"] == []
-
-
-@needs_second
-def test_layers_are_rejected_while_a_node_would_ignore_them(tmp_path):
-    place = lambda number: ON | {"binary": SECOND if number == 2 else BINARY}
-    with nodes(tmp_path, 2, place) as (new, old):
-        client = new.client("lambda")
-        layer = publish(client, "early", word("early"))
-        with pytest.raises(botocore.exceptions.ClientError, match="Upgrade all nodes"):
-            make(client, "early", READS_WORD, Layers=[layer])
-        make(client, "java", ECHO, "java21")
-        assert (
-            old.client("lambda").get_function_configuration(FunctionName="java")["State"]
-            == "Active"
-        )

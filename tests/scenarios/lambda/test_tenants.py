@@ -7,9 +7,8 @@ import urllib.request
 import botocore.exceptions
 import pytest
 
-from conftest import BINARY, eventually, nodes, refused
+from conftest import eventually, nodes, refused
 from functions import ECHO, NODE, PYTHON, ROLE, call, make
-from releases import SECOND, needs_second
 from stacks import WITH_FUNCTIONS, Stack, client_of, ref, resource
 
 ISOLATED = {"TenancyConfig": {"TenantIsolationMode": "PER_TENANT"}}
@@ -151,13 +150,3 @@ def test_only_a_mapping_passes_the_tenant_through_an_api(node):
     ]:
         assert get(path, headers) == expected
     assert get("Isolated", {"tenant": "<blue>"})[0] == 400
-
-
-@needs_second
-def test_the_mode_is_rejected_while_a_node_could_mix_tenants(tmp_path):
-    place = lambda number: WITH_FUNCTIONS | {"binary": SECOND if number == 3 else BINARY}
-    with nodes(tmp_path, 3, place) as (new, _, old):
-        for step in (lambda: None, old.kill):
-            step()
-            with pytest.raises(botocore.exceptions.ClientError, match="upgrade all nodes"):
-                make(new.client("lambda"), "early", ECHO, **ISOLATED)

@@ -4,11 +4,9 @@ import json
 
 import pytest
 
-from conftest import build, fetch, nodes, replace
-from identities import statement, user
+from conftest import build, fetch, replace
 from lossy_source import like_aws
 from migrations import migrate, pair
-from releases import THIRD, needs_third
 
 JSON = "application/json"
 NULLABLE = {"oneOf": [{"type": "string"}, {"type": "null"}]}
@@ -88,44 +86,8 @@ def test_the_draft_serves_if_a_model_makes_the_export_fail(both, backend):
     assert "the list of types in the model Pet" in warning["message"]
 
 
-def test_an_empty_template_hides_the_body_only_in_an_older_behavior_version(both, backend):
-    source, api = both[0], deploy(both[0], backend, "{}")["restApiId"]
-    body = lambda node: fetch(node.url(api, "prod", "/rex"), "POST", body=b"{}").body
-    assert b"/old" in body(source)
-    assert "POST /{pet}" in source.command("upgrade", "api", api, "--to", "0.3", "--yes").stdout
-    source.client().create_deployment(restApiId=api, stageName="prod")
-    migrate(source.admin, both[1], "--api", api)
-    assert list(map(body, both)) == [b"", b""]
-    source.command("upgrade", "api", api, "--yes")
-    source.client().create_deployment(restApiId=api, stageName="prod")
-    migrate(source.admin, both[1], "--api", api)
-    assert b"/old" in body(both[1])
-
-
-@needs_third
-def test_an_api_of_0_3_0_keeps_its_behavior(both, backend, tmp_path):
-    target = both[1]
-    body = lambda node, api: fetch(node.url(api, "prod", "/rex"), "POST", body=b"{}").body
-    with nodes(tmp_path, 1, lambda number: {"binary": THIRD}) as (source,):
-        api, tagged, denied = (deploy(source, backend, "{}")["restApiId"] for _ in range(3))
-        tags = {"turnpike:behavior-version": "0.2"}
-        arn = f"arn:aws:apigateway:us-east-1::/restapis/{tagged}"
-        source.client().tag_resource(resourceArn=arn, tags=tags)
-        migrate(source.admin, target, "--api", api, "--api", tagged)
-        assert body(source, api) == body(target, api) == body(target, tagged) == b""
-        assert target.client().get_tags(resourceArn=arn)["tags"] == tags
-        assert migrate(source.admin, target, "--api", api, "--api", tagged).writes == 0
-
-        # A user with the permissions that 0.3.0 required can still migrate.
-        denial = statement("turnpike:ManageDeployments", effect="Deny")
-        with user(target.client("iam"), "limited", statement("*"), denial) as limited:
-            keys = {
-                "TURNPIKE_ROOT_ACCESS_KEY_ID": limited["key"],
-                "TURNPIKE_ROOT_SECRET_ACCESS_KEY": limited["secret"],
-            }
-            result = migrate(source.admin, target, "--api", denied, environment=keys)
-        assert len(result.findings(f"turnpike upgrade api {denied} --to 0.3")) == 1
-        # A later run does not change the version of an API that the cluster serves.
-        migrate(source.admin, target, "--api", denied)
-        target.client().create_deployment(restApiId=denied, stageName="prod")
-        assert b"/old" in body(target, denied)
+def test_an_empty_template_passes_the_body_on_before_and_after_a_move(both, backend):
+    api = deploy(both[0], backend, "{}")["restApiId"]
+    migrate(both[0].admin, both[1], "--api", api)
+    for node in both:
+        assert b"/old" in fetch(node.url(api, "prod", "/rex"), "POST", body=b"{}").body

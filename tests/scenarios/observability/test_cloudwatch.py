@@ -236,7 +236,7 @@ def test_an_alarm_rolls_a_canary_back(
     ) as all_:
         api, client = HttpApi(all_), all_[1].client("cloudwatch")
         integration = api.route("GET /", url(f"http://{backend}"))
-        api.tag_stage({"canary-rollout": "steps=50 hold=1h"})
+        api.tag_stage({"turnpike:canary-rollout": "steps=50 hold=1h"})
         api.call(
             "update_integration",
             IntegrationId=integration,

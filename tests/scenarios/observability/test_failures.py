@@ -22,7 +22,6 @@ from integrations import mock, post
 from lambda_api import Reply, proxy
 from manual import block, run
 from plans import COMPONENTS, KEYED
-from releases import SECOND, needs_second
 from stories import story
 
 HEAD = b"HTTP/1.1 %d X\r\nConnection: close\r\nContent-Length: %d\r\n\r\n"
@@ -333,25 +332,19 @@ def test_a_user_sees_only_the_failures_of_permitted_apis(calling):
         assert denied.returncode == 1 and other not in denied.stdout + denied.stderr
 
 
-@needs_second
-def test_older_and_unreachable_nodes_are_reported(tmp_path):
-    with nodes(tmp_path, 3, lambda number: {"binary": SECOND} if number == 2 else {}) as started:
-        node, older, lost = started
+def test_unreachable_nodes_are_reported(tmp_path):
+    with nodes(tmp_path, 3) as (node, _, lost):
         api = deploy(node, {"/": mock()})
-        responses = [fetch(it.url(api, "prod", "/none")) for it in (node, older)]
+        responses = [fetch(it.url(api, "prod", "/none")) for it in (node, lost)]
         lost.kill()
         arguments = ("failures", api, "prod", "--output", "json")
         done = eventually(lambda: (it := node.command(*arguments)).returncode == 0 and it)
         found = json.loads(done.stdout)
         assert [it["node"] for it in found["failures"]] == [node.number]
-        assert (found["unsupportedNodes"], found["unreachableNodes"]) == (
-            [older.number],
-            [lost.number],
-        )
+        assert found["unreachableNodes"] == [lost.number]
         assert f"node {lost.number} did not respond" in done.stderr
         error = node.command("explain", responses[1].headers["x-amzn-RequestId"]).stderr
         assert f"did not respond: {lost.number})" in error
-        assert f"does not record failures: {older.number})" in error
 
 
 def test_api_names_follow_renames_and_deletions(calling):

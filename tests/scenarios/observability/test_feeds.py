@@ -21,7 +21,7 @@ from conftest import BINARY, Node, eventually, fetch, serve
 from consoles import Visitor
 from identities import policy, statement, user
 from integrations import mock
-from releases import PREVIOUS, SECOND, needs_previous, needs_second
+from releases import PREVIOUS, needs_previous
 from signatures import ROOT, sign
 from telemetry import GROUPS, access_log, api_of, set_stage
 
@@ -205,10 +205,9 @@ def running(node: Node, url: str, out, *words: str) -> Iterator[subprocess.Popen
     [
         (BINARY, False),
         (BINARY, True),
-        pytest.param(SECOND, False, marks=needs_second),
         pytest.param(PREVIOUS, False, marks=needs_previous),
     ],
-    ids=["feed", "proxy", "0.2.0", "previous release"],
+    ids=["feed", "proxy", "previous release"],
     indirect=["node"],
 )
 def test_followed_logs_are_complete_across_a_restart(

@@ -8,14 +8,14 @@ import pytest
 
 import browser as browsers
 from api_files import QUICK, ApiFile, as_user
-from conftest import KEY, SECRET, Node, build, eventually, fetch, free_port, nodes, replace
+from conftest import BINARY, KEY, SECRET, Node, build, eventually, fetch, free_port, nodes, replace
 from consoles import FLAGS, Tab, Visitor, faults, words
 from declared_pools import Balancer, Group
 from identities import statement, user
 from manual import block, run
 from outages import Callers, World, certificate
 from pools import proxy, started_targets
-from releases import PREVIOUS, needs_previous
+from releases import PREVIOUS_VERSION, founded_by_previous, needs_previous
 from targets import failing, ok
 
 HOSTILE = "<img src=x>\x1b[2J\nCRITICAL  forged"
@@ -241,12 +241,10 @@ def test_an_api_has_only_the_pool_of_its_listener(one):
 
 
 @needs_previous
-def test_a_member_of_the_previous_release_is_a_gap(tmp_path):
-    place = lambda number: {"binary": PREVIOUS} if number == 1 else {}
-    with nodes(tmp_path, 2, place) as (old, new):
-        done = new.command("status")
-        assert done.returncode == 0 and f"node {old.number} did not report" in done.stderr
-        assert "ask an upgraded node" in old.command("status").stderr
+def test_nodes_of_two_releases_report_to_each_other(tmp_path):
+    with nodes(tmp_path, 2, founded_by_previous) as both:
+        for node in both:
+            assert json.loads(node.command("status", "--output", "json").stdout)["gaps"] == []
 
 
 def test_durations_take_units_from_all_sources(one, tmp_path):
@@ -259,3 +257,21 @@ def test_durations_take_units_from_all_sources(one, tmp_path):
     assert [values[name] for name in names] == [60, 7, 120, 1000]
     done = one.command("config", "print", "--drain-seconds", "500ms")
     assert done.returncode == 2 and "a whole number of seconds" in done.stderr
+
+
+@needs_previous
+def test_the_members_show_the_progress_of_an_upgrade(tmp_path):
+    with nodes(tmp_path, 2, founded_by_previous) as (old, new):
+        version = new.command("--version").stdout.split()[1]
+        releases = lambda: [it["release"] for it in new.status()["members"]]
+        eventually(lambda: releases() == [PREVIOUS_VERSION, version])
+        for member in new.status()["members"]:
+            assert 0 < member["memoryBytes"] < member["memoryLimitBytes"]
+            assert 0 < member["diskFreeBytes"] <= member["diskBytes"]
+            assert member["uptimeSeconds"] < 600
+        assert PREVIOUS_VERSION in new.command("cluster", "status").stdout
+        assert f"{PREVIOUS_VERSION} 3" in words(Visitor(new).as_root().page("/nodes"))
+        old.stop()
+        old.binary = BINARY
+        old.start().wait_ready()
+        eventually(lambda: releases() == [version] * 2)

@@ -230,12 +230,12 @@ def test_a_tag_traces_http_apis_and_websocket_messages(
 ) -> None:
     api = http_apis.HttpApi([node])
     api.route("GET /toys", http_apis.url(f"http://{backend}/"))
-    api.tag_stage({"tracing": "active"})
+    api.tag_stage({"turnpike:tracing": "active"})
     [header] = eventually(lambda: api.ask("GET /toys").json()["headers"].get("traceparent"))
     assert to["http"].trace(header[3:35])[0].name == "GET /toys"
     chat = sockets.make(node, {"me": sockets.ME})
     stage = f"arn:aws:apigateway:us-east-1::/apis/{chat}/stages/prod"
-    api.client.tag_resource(ResourceArn=stage, Tags={"tracing": "active"})
+    api.client.tag_resource(ResourceArn=stage, Tags={"turnpike:tracing": "active"})
     with sockets.Socket(node, chat) as socket:
         connection = ("turnpike.connection_id", socket.id)
 

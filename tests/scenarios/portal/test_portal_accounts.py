@@ -6,11 +6,10 @@ from collections.abc import Iterator
 import pytest
 
 from clocks import Clocks
-from conftest import Node, eventually, fetch, nodes, replace
+from conftest import Node, fetch, nodes, replace
 from consoles import Visitor as Operator
 from portal_accounts import BEHIND_PROXY, PASSWORD, Client, Store
 from portals import Page, Portal
-from releases import SECOND, needs_second
 
 WRONG = "The email address or password is incorrect."
 
@@ -93,19 +92,6 @@ def test_a_suspension_outlives_a_disabled_account_key(store: Store) -> None:
     store.admin("POST", f"{path}/suspend")
     client.delete_api_key(apiKey=key)
     assert store.admin("GET", path)["status"] == "suspended"
-
-
-@needs_second
-def test_no_sale_starts_while_a_node_of_0_2_0_runs(tmp_path: pathlib.Path) -> None:
-    with nodes(tmp_path, 1) as (new,):
-        portal = Portal(new)
-        old = Node(tmp_path, 2, join=new.address("cluster"), binary=SECOND).start()
-        try:
-            old.wait_ready()
-            invite = lambda: new.command("portal", "invite", portal.id, "ada@example.com").stderr
-            eventually(lambda: "Node 2 runs a release without portals" in invite())
-        finally:
-            old.kill()
 
 
 def test_keys_share_a_quota_from_subscription_to_cancellation(store: Store) -> None:

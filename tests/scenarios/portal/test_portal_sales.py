@@ -92,12 +92,12 @@ def test_a_roll_under_load_fails_no_call_and_brings_no_quota(three, store: Store
 
 
 def test_a_rolled_key_ends_with_its_grace_period_on_every_api(three, store: Store, backend) -> None:
-    http = http_apis.HttpApi(three, Tags={"rest-features": "api-keys"})
+    http = http_apis.HttpApi(three, Tags={"turnpike:rest-features": "api-keys"})
     http.route("GET /pets", http_apis.url(f"http://{backend}"), ApiKeyRequired=True)
     paid = sockets.mock('{"paid": true}') | {"ApiKeyRequired": True}
     socket_api = sockets.make(three[0], {"$default": paid})
     customer, key = subscriber(store, offer(store, None))
-    headers = {"rate-limit-headers": "on"}
+    headers = {"turnpike:rate-limit-headers": "on"}
     for plan in offer(store, 500, http.id, "$default", tags=headers), offer(store, 500, socket_api):
         customer.act(f"/account/plans/{plan}/subscribe")
     old = {"X-Api-Key": customer.value(key)}

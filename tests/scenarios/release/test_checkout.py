@@ -34,8 +34,7 @@ class Checkout:
         self.write("target/python/requirements.txt", "")
         self.write("tests/scenarios/a/test_a.py", "mark.alone")
         self.write(".gitignore", "/target")
-        for tool in ("previous-sources", "scripts"):
-            (self.root / "target/tools" / tool).mkdir(parents=True)
+        (self.root / "target/tools/scripts").mkdir(parents=True)
         programs = ["tests/cargo", "tests/fetch-tools", "tests/check-scripts"]
         programs += ["target/bin/cargo", "target/bin/rustfmt"]
         programs += [f"target/bin/{name}" for name in ("clippy-driver", "actionlint", "shellcheck")]
@@ -113,7 +112,7 @@ def test_the_parts_together_run_each_step_once(checkout, parts):
     whole = checkout.calls_of("tests/run")
     each = [checkout.calls_of(f"tests/run --part {k}/{parts}") for k in range(1, parts + 1)]
     tests = [call for call in whole if re.match("python|cargo test|ruff|mypy|check|action", call)]
-    assert len(tests) >= 11
+    assert len(tests) >= 10
     for call in tests:
         if "--part 1/1" in call:
             for k, calls in enumerate(each, 1):
@@ -148,7 +147,7 @@ def test_a_run_starts_with_what_it_will_skip_and_why(checkout):
         "terraform, .* because micromamba is not installed",
         "typescript, .* because npm is not installed",
         "chromium, .* because apt-get is not installed",
-        "previous-release, because TURNPIKE_RELEASES does not have the binary",
+        "previous-release, because TURNPIKE_RELEASES has no .*/turnpike.xz",
         f"lints of Rust, because Rust {RUST} is not installed",
         "with openssl, because it is not installed",
     ]:

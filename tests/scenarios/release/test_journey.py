@@ -137,7 +137,7 @@ def test_from_an_import_to_a_restored_copy(tmp_path, servers):
         customer.check_account(first)
 
         # A rollout, which only the customer's requests can prove.
-        client.tag_resource(resourceArn=stage_arn(stage), tags={"canary-rollout": ROLLOUT})
+        client.tag_resource(resourceArn=stage_arn(stage), tags={"turnpike:canary-rollout": ROLLOUT})
         with ThreadPoolExecutor() as pool:
             rollout = pool.submit(turnpike, first[0], *importing, "--validate", "--wait")
             for node in itertools.takewhile(lambda _: not rollout.done(), itertools.cycle(first)):

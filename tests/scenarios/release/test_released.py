@@ -1,32 +1,58 @@
-"""What a release left behind: its data opens and serves as before; its flags and metrics stay."""
+"""The data directory and the backup of every release open whole, and serve as they did.
+
+tests/released/README.md describes the records, and what a conversion may change.
+"""
 
 import ast
 import contextlib
+import dataclasses
 import datetime
 import hashlib
+import http.server
 import json
 import pathlib
-import re
-import subprocess
+import threading
 import types
+import urllib.parse
 
 import botocore.response
 import pytest
 
-from conftest import BINARY, Node, eventually, fetch, nodes, plain, refused, replace
+from conftest import Echo, Node, eventually, fetch, nodes, plain, refused, replace
+from customers import today
 from portal_accounts import Client
 from resumable import Raw
 from stacks import Stack
 from stored_files import unpack
 
-ROOT = pathlib.Path(__file__).parents[3]
-RELEASES = sorted(path for path in (ROOT / "tests/released").iterdir() if path.is_dir())
-RELEASED = [pytest.param(path, id=path.name) for path in RELEASES]
-WITH_READS = [release for release in RELEASED if (release.values[0] / "reads.json").exists()]
-FOURTH = ROOT / "tests/released/b34ef75"
-SECRET = "a-secret-of-the-cluster"
-# 0.1.0 and 0.2.0, whose throttles count per node.
-BEFORE_SCOPES = [release for release in RELEASED if release.id in ("e5a54ed", "71f42e1")]
+RELEASED = pathlib.Path(__file__).parents[2] / "released"
+# The newest comes first, so that a release has the same position in every list of `since`. Pytest
+# shares a fixture by that position.
+COMMITS = {
+    "0.5.0": "ec30d97",
+    "0.4.0": "b34ef75",
+    "0.3.0": "126afe7",
+    "0.2.0": "71f42e1",
+    "0.1.0": "e5a54ed",
+}
+ENVIRONMENT = {
+    "TURNPIKE_CLUSTER_SECRET": "a-secret-of-the-cluster",
+    "TURNPIKE_FUNCTIONS": "on",
+    # The recorded log events must not expire.
+    "TURNPIKE_LOGS_DAYS": "36500",
+}
+# The backends of the APIs that 0.5.0 added.
+BACKENDS = [("127.77.5.1", 18000), ("127.77.5.2", 18000)]
+RENAMED_TAGS = {
+    name: f"turnpike:{name}"
+    for name in (
+        "rate-limit-headers",
+        "rest-features",
+        "websocket-passthrough",
+        "websocket-resume",
+    )
+}
+BEHAVIOR_TAG = "turnpike:behavior-version"
 # Where today's answer differs from a release's because that was wrong: the path of the value in
 # `seen.json`, as `rest/1wh2v7asyp/api/version`, or in `reads.json`, as `iam/get_user/User/Path`,
 # with what it is now and why.
@@ -45,44 +71,150 @@ CORRECTED = {
 }
 
 
+def file_of(version, name):
+    return RELEASED / COMMITS[version] / name
+
+
+def recorded(version, name):
+    """A release's record. `reads.json` has what each release from 0.3.0 added in its own member."""
+    if (version, name) == ("0.1.0", "reads.json"):
+        return {"reads": [], "requests": []}
+    return json.loads(file_of(version, name).read_text())
+
+
+def of_all_releases(reads, member):
+    """The `reads` or the `requests` of a `reads.json`, with those that each release added."""
+    parts = [reads, *(reads[version] for version in sorted(COMMITS) if version in reads)]
+    return [it for part in parts for it in part[member]]
+
+
+def output(node, *words, statuses=(0,)):
+    done = node.command(*words, "--output", "json")
+    assert done.returncode in statuses, done.stdout + done.stderr
+    return json.loads(done.stdout)
+
+
 @contextlib.contextmanager
-def opened(release, directory):
-    """Today's node on a copy of a release's data."""
-    unpack(release / "data.tar.gz", directory)
-    environment = {"TURNPIKE_CLUSTER_SECRET": SECRET}
-    node = Node(directory, 1, environment=environment)
-    (directory / "data").rename(node.data)
+def opened(version, source, directory, **environment):
+    """Today's node on a copy of a release's data directory, or after a restore of its backup."""
+    node = Node(directory, 1, environment=ENVIRONMENT | environment)
+    if source == "data":
+        unpack(file_of(version, "data.tar.gz"), directory)
+        (directory / "data").rename(node.data)
     try:
-        # The release's log events must not expire.
-        yield node.start("--functions", "on", "--logs-days", "36500").wait_ready()
+        node.start().wait_ready()
+        if source == "backup":
+            done = node.command("cluster", "restore", file_of(version, "backup"))
+            assert done.returncode == 0, done.stderr
+            assert ("upload the code of each function" in done.stdout) == (version == "0.1.0")
+        yield node
     finally:
         status = node.stop()
     assert status == 0
 
 
-def recorded(release, name):
-    """A release's record. `reads.json` has what each release from 0.3.0 added in its own member."""
-    file = release / name
-    record = json.loads(file.read_text()) if file.exists() else {}
-    for member in ("reads", "requests"):
-        for version in record.keys() & {"0.3.0", "0.4.0"}:
-            record[member] += record[version][member]
-    return record
+def upload_code_of_0_1_0(node, directory):
+    """A backup of 0.1.0 has no packages, so its function gets the one of the data directory."""
+    unpack(file_of("0.1.0", "data.tar.gz"), directory)
+    [package], client = (directory / "data").glob("blob-*"), node.client("lambda")
+    [function] = client.list_functions()["Functions"]
+    client.update_function_code(FunctionName=function["FunctionName"], ZipFile=package.read_bytes())
 
 
-@pytest.fixture(scope="module", params=RELEASED)
+@dataclasses.dataclass
+class Released:
+    """A node with a release's data, and that release's records."""
+
+    node: Node
+    version: str
+    seen: dict
+    reads: dict
+    #: What `turnpike status` listed before the first request, so no failed request is its cause.
+    problems: list
+
+    def is_closed(self, response, name):
+        """Whether a route fails closed. Both commands must then name its API or its function."""
+        if response.status != 503:
+            return False
+        assert name in json.dumps(self.problems), self.problems
+        backup = file_of(self.version, "backup")
+        check = output(self.node, "upgrade", "check", "--backup", backup, statuses=[3])
+        assert name in json.dumps([it["subjects"] for it in check["findings"]]), check
+        return True
+
+    def expect(self, response, api, status, body):
+        if not self.is_closed(response, api):
+            assert (response.status, response.text) == (status, body), api
+
+    def expect_of_function_url(self, url, **headers):
+        """Returns the response, unless the URL fails closed."""
+        client, url_id = self.node.client("lambda"), url["path"].split("/")[3]
+        [function] = (
+            name
+            for name in (it["FunctionName"] for it in client.list_functions()["Functions"])
+            if url_id in str(plain(client.list_function_url_configs(FunctionName=name)))
+        )
+        address = f"http://{self.node.address('gateway')}{url['path']}"
+        response = fetch(address, headers={"Host": url["host"], **headers})
+        if self.is_closed(response, function):
+            return None
+        assert (response.status, response.text) == (url["status"], url["body"])
+        return response
+
+
+def since(first):
+    """The data directory and the backup of a release, and of all later ones."""
+    return [
+        pytest.param((version, source), id=f"{version}-{source}")
+        for version in COMMITS
+        if version >= first
+        for source in ("data", "backup")
+    ]
+
+
+def released_since(first):
+    return pytest.mark.parametrize("released", since(first), indirect=True)
+
+
+@pytest.fixture(scope="module")
 def released(request, tmp_path_factory):
-    """A node on a release's data, its `seen.json`, and the APIs that `reads.json` has instead."""
-    requests = recorded(request.param, "reads.json").get("requests", [])
-    with opened(request.param, tmp_path_factory.mktemp("released")) as node:
-        yield node, recorded(request.param, "seen.json"), {one["api"] for one in requests}
+    """The scenarios that share a node change different resources."""
+    (version, source), directory = request.param, tmp_path_factory.mktemp("released")
+    with opened(version, source, directory) as node:
+        if (version, source) == ("0.1.0", "backup"):
+            upload_code_of_0_1_0(node, directory)
+        problems = output(node, "status", statuses=[0, 3, 4])["problems"]
+        records = (recorded(version, name) for name in ("seen.json", "reads.json"))
+        yield Released(node, version, *records, problems)
 
 
-@pytest.fixture(params=WITH_READS)
-def services(request, tmp_path):
-    """A node on a release's data that a scenario may change, and the release's `reads.json`."""
-    with opened(request.param, tmp_path) as node:
-        yield node, recorded(request.param, "reads.json")
+class Backend(Echo):
+    """Records each request's headers. For `/answer`, the body is the query parameter `body`."""
+
+    def do_GET(self):
+        self.server.received.append(self.headers)
+        query = urllib.parse.parse_qs(self.path.partition("?")[2])
+        self.say(query.get("body", ["{}"])[0].encode())
+
+
+@pytest.fixture(scope="module")
+def received():
+    """The headers of the requests that `BACKENDS` have received."""
+    requests = []
+    with contextlib.ExitStack() as stack:
+        for address in BACKENDS:
+            server = stack.enter_context(http.server.ThreadingHTTPServer(address, Backend))
+            server.received = requests
+            threading.Thread(target=server.serve_forever, daemon=True).start()
+            stack.callback(server.shutdown)
+        yield requests
+
+
+def go_to(moment, day, days_later):
+    """Sets the time to the start of a day after a recorded one. Returns how far that is ahead."""
+    then = datetime.datetime.fromisoformat(f"{day}T00:01Z") + datetime.timedelta(days_later)
+    moment.ahead = int((then - datetime.datetime.now(datetime.UTC)).total_seconds())
+    return moment.ahead
 
 
 def in_order(answers, *names):
@@ -222,25 +354,67 @@ def differences(before, now, path=""):
         yield path, before, now
 
 
+def converted_tags(tags):
+    # If a resource has both names of a tag, the one with the prefix has always decided.
+    renamed = {RENAMED_TAGS[name]: it for name, it in tags.items() if name in RENAMED_TAGS}
+    kept = {name: it for name, it in tags.items() if name not in (*RENAMED_TAGS, BEHAVIOR_TAG)}
+    return renamed | kept
+
+
+def converted(value, name=""):
+    """A record with the tags that its resources have today."""
+    if isinstance(value, list):
+        return [converted(it) for it in value]
+    if not isinstance(value, dict):
+        return value
+    if name in ("tags", "Tags"):
+        return converted_tags(value)
+    return {name: converted(it, name) for name, it in value.items()}
+
+
 def uncorrected(before, now, path=""):
-    """The differences that `CORRECTED` does not explain."""
+    """The differences that neither the conversion of tags nor `CORRECTED` explains."""
     return [
         (path, was, is_now)
-        for path, was, is_now in differences(before, written(now), path)
+        for path, was, is_now in differences(converted(before), written(now), path)
         if path not in CORRECTED or is_now != CORRECTED[path][0]
+        # A response omits the member if a resource has lost its last tag.
+        if not (path.endswith("/tags") and (was, is_now) == ({}, None))
     ]
 
 
-def test_clients_read_what_they_read_of_the_release(released):
-    node, seen, other_apis = released
-    before = {name: value for name, value in seen.items() if name != "calls"}
-    assert not uncorrected(before, read(node, other_apis))
+def test_every_folder_is_tested():
+    assert {path.name for path in RELEASED.iterdir() if path.is_dir()} == {*COMMITS.values()}
 
 
+@pytest.mark.parametrize("stored", since("0.1.0"))
+def test_clients_read_what_they_read_of_the_release(stored, tmp_path):
+    version, source = stored
+    seen, reads = (recorded(version, name) for name in ("seen.json", "reads.json"))
+    del seen["calls"]
+    calls = of_all_releases(reads, "reads")
+    with opened(version, source, tmp_path) as node:
+        other_apis = {sent["api"] for sent in of_all_releases(reads, "requests")}
+        found = uncorrected(seen, read(node, other_apis))
+        clients = {name: node.client(name) for name in {call["service"] for call in calls}}
+        for call in calls:
+            service, operation = call["service"], call["operation"]
+            # A backup has no log events.
+            if (source, operation) == ("backup", "filter_log_events"):
+                continue
+            now = plain(getattr(clients[service], operation)(**call["input"]))
+            # The record leaves out this deprecated member, which is always empty.
+            assert not now.pop("searchedLogStreams", None)
+            found += uncorrected(call["output"], now, f"{service}/{operation}")
+        assert not found
+        alarms = node.client("cloudwatch").describe_alarms()["MetricAlarms"]
+        assert len(alarms) == (0 if version == "0.1.0" else 1)
+
+
+@released_since("0.1.0")
 def test_apis_answer_as_they_did_at_the_release(released):
-    node, seen, _ = released
-    [api] = seen["rest"]
-    for call, (status, body) in seen["calls"].items():
+    node, [api] = released.node, released.seen["rest"]
+    for call, (status, body) in released.seen["calls"].items():
         method, path, rest = call.split(" ", 2)
         # Headers are a list as Python writes it; the body is everything behind it.
         headers, _, sent = rest.partition("] ")
@@ -250,167 +424,50 @@ def test_apis_answer_as_they_did_at_the_release(released):
             dict(ast.literal_eval(headers + "]")),
             None if sent == "None" else sent.encode(),
         )
-        assert (answer.status, answer.text) == (status, body), call
+        released.expect(answer, api, status, body)
+    for sent in of_all_releases(released.reads, "requests"):
+        # The requests without a body need backends, and have a scenario of their own.
+        if "body" in sent:
+            url = node.url(sent["api"], sent["stage"], sent["path"])
+            answer = fetch(url, headers=sent["headers"])
+            released.expect(answer, sent["api"], sent["status"], sent["body"])
 
 
-@pytest.mark.parametrize("released", BEFORE_SCOPES, indirect=True)
-def test_throttles_count_per_node_after_an_upgrade_and_after_its_restore(released, tmp_path):
-    node, file = released[0], tmp_path / "backup"
-    unchosen = {"scope": "node", "scopeChosen": False, "account": None}
-
-    def settings(of, *flags):
-        return json.loads(of.command("cluster", "throttles", *flags, "--output", "json").stdout)
-
-    def doctor():
-        addresses = [word for name in node.ports for word in (f"--{name}", node.address(name))]
-        done = node.command("doctor", "--data", node.data, *addresses, "--output", "json")
-        return next(it for it in json.loads(done.stdout)["findings"] if it["check"] == "throttles")
-
-    assert settings(node) == unchosen
-    finding = doctor()
-    assert finding["state"] == "warning" and "--scope cluster" in finding["advice"]
-    assert node.command("cluster", "backup", file).returncode == 0
-    new = Node(tmp_path, 1, environment=node.environment).start()
-    try:
-        assert settings(new.wait_ready())["scope"] == "cluster"
-        assert new.command("cluster", "restore", file).returncode == 0
-        assert settings(new) == unchosen
-    finally:
-        new.stop()
-    assert settings(node, "--scope", "cluster")["scope"] == "cluster"
+@released_since("0.1.0")
+def test_throttles_keep_their_scope(released):
+    node, settings = released.node, output(released.node, "cluster", "throttles")
+    # Until 0.2.0, throttles counted per node.
+    assert settings["scope"] == ("node" if released.version <= "0.2.0" else "cluster")
+    assert output(node, "cluster", "throttles", "--scope", "cluster")["scope"] == "cluster"
 
 
-def test_recorded_calls_and_requests_get_the_same_responses(services):
-    node, reads = services
-    clients = {name: node.client(name) for name in {call["service"] for call in reads["reads"]}}
-    found = []
-    for call in reads["reads"]:
-        service, operation = call["service"], call["operation"]
-        now = plain(getattr(clients[service], operation)(**call["input"]))
-        # The record leaves out this deprecated member, which is always empty.
-        assert not now.pop("searchedLogStreams", None)
-        found += uncorrected(call["output"], now, f"{service}/{operation}")
-    assert clients and not found
-    for sent in reads["requests"]:
-        answer = fetch(node.url(sent["api"], sent["stage"], sent["path"]), headers=sent["headers"])
-        assert (answer.status, answer.text) == (sent["status"], sent["body"]), sent
-    assert len(node.client("cloudwatch").describe_alarms()["MetricAlarms"]) == 1
+@pytest.mark.parametrize("version", COMMITS)
+def test_a_backup_is_rejected_with_a_different_cluster_secret(version, tmp_path):
+    with nodes(tmp_path, 1) as (node,):
+        done = node.command("cluster", "restore", file_of(version, "backup"))
+        assert done.returncode == 1 and "made with a different cluster secret" in done.stderr
+        assert node.client().get_rest_apis()["items"] == []
 
 
-def test_the_reader_can_still_read_and_not_write(services):
-    node, reads = services
-    key = reads["access key of the user reader"]
-    client = node.client(key=key["AccessKeyId"], secret=key["SecretAccessKey"])
+@released_since("0.2.0")
+def test_the_reader_can_still_read_and_not_write(released):
+    key = released.reads["access key of the user reader"]
+    client = released.node.client(key=key["AccessKeyId"], secret=key["SecretAccessKey"])
     assert "library" in [api["name"] for api in client.get_rest_apis()["items"]]
     refused(lambda: client.create_rest_api(name="forbidden"), "AccessDeniedException", 403)
 
 
-def test_the_rollout_is_still_paused_and_can_be_resumed(services):
-    node, reads = services
-
-    def state(action):
-        done = node.command("canary", action, reads["paused rollout"], "live", "--output", "json")
-        assert done.returncode == 0, done.stderr
-        return json.loads(done.stdout)["rollout"]["state"]
-
+@released_since("0.2.0")
+def test_the_rollout_is_still_paused_and_can_be_resumed(released):
+    api = released.reads["paused rollout"]
+    state = lambda action: output(released.node, "canary", action, api, "live")["rollout"]["state"]
     assert state("status") == "paused"
     assert state("resume") == "running"
 
 
-@pytest.mark.parametrize("commit", ["126afe7", "b34ef75"])
-def test_a_cluster_keeps_its_throttle_scope_and_its_customer(tmp_path, commit):
-    release = ROOT / "tests/released" / commit
-    customer = recorded(release, "reads.json")["0.3.0"]["customer"]
-    with opened(release, tmp_path) as node:
-        throttles = node.command("cluster", "throttles", "--output", "json")
-        assert json.loads(throttles.stdout)["scope"] == "cluster"
-        client = Client(node, types.SimpleNamespace(host=customer["site"]))
-        client.sign_in(customer["email"], customer["password"])
-        assert list(map(client.value, client.keys())) == [customer["key"]]
-
-
-def check_additions_of_0_4_0(node):
-    added = recorded(FOURTH, "reads.json")["0.4.0"]
-
-    def output(*words):
-        done = node.command(*words, "--output", "json")
-        assert done.returncode == 0, done.stderr
-        return json.loads(done.stdout)
-
-    for api, version in added["behavior versions"].items():
-        assert output("upgrade", "api", api, "--dry-run")["from"] == version
-    for command in added["commands"]:
-        found = differences(command["output"], output(*command["arguments"]))
-        left_out = ("redirectUri", "previousSecretExpires")
-        assert [it for it in found if not it[0].endswith(left_out)] == []
-    day, rows = added["subscriptions"]["day"], added["subscriptions"]["rows"]
-    now = output("portal", "usage", "Acme", "--from", day, "--to", day)["usage"]
-    # Ended subscriptions expire after 400 days.
-    if datetime.date.today() - datetime.date.fromisoformat(day) < datetime.timedelta(399):
-        assert [{name: row[name] for name in rows[0]} for row in now] == rows
-
-    url, origin = added["function URL"], "https://shop.example.test"
-    headers = {"Host": url["host"], "Origin": origin}
-    response = fetch(f"http://{node.address('gateway')}{url['path']}", headers=headers)
-    assert (response.status, response.text) == (url["status"], url["body"])
-    assert response.headers["Access-Control-Allow-Origin"] == origin
-    with Raw(node, added["resumable API"], stage="live") as client:
-        assert client.token
-
-    equal, client = added["equal deployments"], node.client()
-    pages = client.get_paginator("get_deployments").paginate(
-        restApiId=equal["api"], PaginationConfig={"PageSize": 500}
-    )
-    assert sum(len(page["items"]) for page in pages) == equal["count"]
-    for deployment in equal["unserved"]:
-        change = replace("/deploymentId", deployment)
-        client.update_stage(restApiId=equal["api"], stageName="live", patchOperations=change)
-        body = fetch(node.url(equal["api"], "live", "/text")).body
-        assert hashlib.sha256(body).hexdigest() == equal["sha256 of GET /text"]
-
-
-def test_what_0_4_0_added_still_works(tmp_path):
-    with opened(FOURTH, tmp_path) as node:
-        check_additions_of_0_4_0(node)
-
-
-def test_the_backup_of_0_4_0_is_restored_whole(tmp_path):
-    environment = {"TURNPIKE_CLUSTER_SECRET": SECRET, "TURNPIKE_FUNCTIONS": "on"}
-    seen, reads = (recorded(FOURTH, name) for name in ("seen.json", "reads.json"))
-    del seen["calls"]
-    with nodes(tmp_path, 1, lambda _: {"environment": environment}) as (node,):
-        node.command("cluster", "restore", FOURTH / "backup").check_returncode()
-        assert not uncorrected(seen, read(node, {sent["api"] for sent in reads["requests"]}))
-        check_additions_of_0_4_0(node)
-
-
-def test_a_cluster_of_0_4_0_returns_the_quota_tokens_that_it_saved(tmp_path, clocks, moment):
-    usage = recorded(FOURTH, "reads.json")["0.4.0"]["usage in cluster.tar.gz"]
-    # Usage expires after four months, so the cluster starts shortly after it was recorded.
-    then = datetime.date.fromisoformat(usage["day"]) + datetime.timedelta(2)
-    moment.ahead = int((then - moment.now().date()).total_seconds())
-    unpack(FOURTH / "cluster.tar.gz", tmp_path)
-    with contextlib.ExitStack() as stack:
-        for number in (1, 2, 3):
-            # The data directories have these addresses.
-            place = {"peers": f"127.77.4.{number}"} | clocks.place(number, moment.ahead)
-            place["environment"]["TURNPIKE_CLUSTER_SECRET"] = SECRET
-            node = Node(tmp_path, number, **place)
-            node.ports["cluster"], node.data = 19400, tmp_path / f"cluster/{number}"
-            stack.callback(node.start("--node-id", str(number)).kill)
-        client = node.wait_ready().client()
-
-        def total():
-            days = {"startDate": usage["day"], "endDate": usage["day"], "limit": 500}
-            found = client.get_usage(usagePlanId=usage["plan"], **days)["items"]
-            return sum(used for [(used, _)] in found.values())
-
-        eventually(lambda: total() == usage["requests"], what="the saved tokens", pause=0.2)
-
-
-def test_the_stack_still_accepts_an_update(services):
-    node, _ = services
-    stack = Stack(node)
+@released_since("0.2.0")
+def test_the_stack_still_accepts_an_update(released):
+    node, stack = released.node, Stack(released.node)
     stack.id = "books"
     before = stack.ids()
     parameters = [
@@ -423,45 +480,192 @@ def test_the_stack_still_accepts_an_update(services):
     assert fetch(node.url(before["Api"], "live", "/")).json() == ["from a stack"]
 
 
-@pytest.mark.parametrize("release", RELEASED)
-def test_every_command_and_flag_of_the_release_is_there(release):
-    offered = {}
-
-    def offers(command, word):
-        """Whether the help of a command names a flag or another command."""
-        if command not in offered:
-            done = subprocess.run(
-                [BINARY, *command, "--help"],
-                capture_output=True,
-                text=True,
-                timeout=60,
-                check=False,
-            )
-            offered[command] = done.stdout if done.returncode == 0 else ""
-        start = r"(^|[ ,])" if word.startswith("-") else r"^ +"
-        return re.search(rf"{start}{re.escape(word)}([ =,\[]|$)", offered[command], re.MULTILINE)
-
-    lines = (release / "flags.txt").read_text().splitlines()
-    missing = [line for line in lines if not offers(tuple(line.split()[:-1]), line.split()[-1])]
-    # The record of 0.3.0 has this line because the command's help mentions the flag of `serve`.
-    no_flags = ["cluster drain --websocket-drain-seconds"] if release.name == "126afe7" else []
-    assert lines and missing == no_flags
+@released_since("0.3.0")
+def test_the_customer_can_sign_in_and_has_the_same_key(released):
+    customer = released.reads["0.3.0"]["customer"]
+    client = Client(released.node, types.SimpleNamespace(host=customer["site"]))
+    client.sign_in(customer["email"], customer["password"])
+    assert list(map(client.value, client.keys())) == [customer["key"]]
 
 
-@pytest.mark.parametrize("release", RELEASED)
-def test_every_metric_of_the_release_is_there(release):
-    """The crate's own tests compare `docs/metrics.md` with what a node registers."""
-    page = (ROOT / "docs/metrics.md").read_text()
-    today = set(re.findall(r"^\| `(\w+)` \| (\w+) \| (.*?) \|", page, re.MULTILINE))
-    lines = (release / "metrics.txt").read_text().splitlines()
-    before = {
-        (name, kind.lower(), ", ".join(f"`{label}`" for label in json.loads(labels or "[]")))
-        for kind, name, labels in (
-            re.fullmatch(r"(\w+) (\w+)(\[.*\])?", line).groups() for line in lines
-        )
-    }
-    # This metric has gained the labels `api` and `stage`, which changes no sum.
-    unrouted = ("turnpike_unrouted_requests_total", "counter")
-    has_old_labels = release.name in ("e5a54ed", "71f42e1")
-    assert before - today == ({(*unrouted, "`status`")} if has_old_labels else set())
-    assert (*unrouted, "`api`, `stage`, `status`") in today
+@released_since("0.4.0")
+def test_the_portal_keeps_its_offers_and_its_subscriptions(released):
+    node, added = released.node, released.reads["0.4.0"]
+    for command in added["commands"]:
+        found = differences(command["output"], output(node, *command["arguments"]))
+        left_out = ("redirectUri", "previousSecretExpires")
+        assert [it for it in found if not it[0].endswith(left_out)] == []
+    day, rows = added["subscriptions"]["day"], added["subscriptions"]["rows"]
+    now = output(node, "portal", "usage", "Acme", "--from", day, "--to", day)["usage"]
+    # Ended subscriptions expire after 400 days.
+    if datetime.date.today() - datetime.date.fromisoformat(day) < datetime.timedelta(399):
+        assert [{name: row[name] for name in rows[0]} for row in now] == rows
+
+
+@released_since("0.4.0")
+def test_a_function_url_answers_as_it_did(released):
+    origin = "https://shop.example.test"
+    url = released.reads["0.4.0"]["function URL"]
+    if response := released.expect_of_function_url(url, Origin=origin):
+        assert response.headers.get_all("Access-Control-Allow-Origin") == [origin]
+
+
+@released_since("0.4.0")
+def test_a_resumable_client_gets_a_token(released):
+    with Raw(released.node, released.reads["0.4.0"]["resumable API"], stage="live") as client:
+        assert client.token
+
+
+@released_since("0.4.0")
+def test_equal_deployments_can_still_be_served(released):
+    equal, client = released.reads["0.4.0"]["equal deployments"], released.node.client()
+    pages = client.get_paginator("get_deployments").paginate(
+        restApiId=equal["api"], PaginationConfig={"PageSize": 500}
+    )
+    assert sum(len(page["items"]) for page in pages) == equal["count"]
+    for deployment in equal["unserved"]:
+        change = replace("/deploymentId", deployment)
+        client.update_stage(restApiId=equal["api"], stageName="live", patchOperations=change)
+        body = fetch(released.node.url(equal["api"], "live", "/text")).body
+        assert hashlib.sha256(body).hexdigest() == equal["sha256 of GET /text"]
+
+
+@released_since("0.5.0")
+def test_backends_get_the_same_requests(released, received):
+    for sent in released.reads["0.5.0"]["requests"]:
+        received.clear()
+        url = released.node.url(sent["api"], sent["stage"], sent["path"])
+        response = fetch(url, headers=sent["headers"])
+        assert response.status == sent["status"], sent
+        # The record leaves out the window, whose length depends on the month.
+        policy = response.headers.get("RateLimit-Policy", "").partition(";w=")[0]
+        assert (policy or None) == sent["RateLimit-Policy"], sent
+        assert len(received) == len(sent["backend got"]), sent
+        for headers, expected in zip(received, sent["backend got"], strict=True):
+            assert {name: headers[name] for name in expected} == expected
+
+
+@released_since("0.5.0")
+def test_routes_keep_their_costs(released, received):
+    client, first_day = released.node.client(), today()
+
+    def used(cost):
+        days = {"startDate": first_day, "endDate": today()}
+        found = client.get_usage(usagePlanId=cost["plan"], keyId=cost["key"], **days)["items"]
+        return sum(amount for amount, _ in found.get(cost["key"], []))
+
+    for cost in released.reads["0.5.0"]["costs"]:
+        before, key = used(cost), {"Authorization": f"Bearer {cost['value']}"}
+        url = released.node.url(cost["api"], "live", cost["path"])
+        assert fetch(url, headers=key).status == 200
+        eventually(lambda: used(cost) == before + cost["units"], what="the cost")
+
+
+@released_since("0.5.0")
+def test_a_dormant_tag_does_not_act_after_a_deployment(released):
+    node, api = released.node, released.reads["0.5.0"]["API with a dormant tag"]
+    node.client().create_deployment(restApiId=api, stageName="live")
+    key, url = "inherited-0123456789-0123456789", node.url(api, "live", "/x")
+    assert fetch(url, headers={"Authorization": f"Bearer {key}"}).status == 403
+    assert fetch(url, headers={"x-api-key": key}).status == 200
+    assert "turnpike:key-sources" not in node.client().get_rest_api(restApiId=api).get("tags", {})
+
+
+@released_since("0.5.0")
+def test_a_function_url_of_0_4_0_decodes_its_path_or_fails_closed(released):
+    released.expect_of_function_url(released.reads["0.5.0"]["function URL of 0.4.0"])
+
+
+@pytest.mark.parametrize("stored", since("0.5.0"))
+def test_the_api_file_still_manages_its_apis(stored, tmp_path, received):
+    added, file = recorded(stored[0], "reads.json")["0.5.0"], tmp_path / "api.yaml"
+    file.write_text(added["file"])
+    with opened(*stored, tmp_path) as node:
+        for environment in ([], ["--env", "production"]):
+            assert output(node, "diff", file, *environment)["differences"] == []
+
+        api, expected = added["rollout"]["api"], added["rollout"]
+        rollout = output(node, "canary", "status", api, "live")["rollout"]
+        assert rollout["state"] == expected["state"]
+        assert rollout["percentTraffic"] == expected["percent"]
+        assert output(node, "canary", "promote", api, "live")["rollout"]["state"] == "promoted"
+
+        file.write_text(added["file"].replace("x-tenant: acme", "x-tenant: changed"))
+        api = output(node, "apply", file, "--yes")["api"]
+        assert api == added["costs"][0]["api"]
+        assert fetch(node.url(api, "live", "/echo/health")).status == 200
+        assert received[-1]["x-tenant"] == "changed"
+
+
+@pytest.mark.parametrize("stored", since("0.5.0"))
+def test_usage_and_a_grace_period_last_as_long_as_they_should(
+    stored, tmp_path, received, clocks, moment
+):
+    added = recorded(stored[0], "reads.json")["0.5.0"]
+    usage, grace = added["usage"], added["grace period"]
+    # Usage expires after four months, so the node starts shortly after it was recorded.
+    place = clocks.place(1, go_to(moment, usage["day"], 2))
+    with opened(*stored, tmp_path, **place["environment"]) as node:
+        days = {"startDate": usage["day"], "endDate": usage["day"]}
+        found = node.client().get_usage(usagePlanId=usage["plan"], keyId=usage["key"], **days)
+        assert found["items"][usage["key"]][0][0] == usage["units"]
+
+        key = {"Authorization": f"Bearer {grace['former value']}"}
+        for days_later, status in [(0, 200), (1, 401)]:
+            node.stop()
+            clocks.set(1, go_to(moment, grace["last day"], days_later))
+            node.start().wait_ready()
+            assert fetch(node.url(grace["api"], "live", "/echo"), headers=key).status == status
+
+
+@contextlib.contextmanager
+def stored_cluster(directory, clocks, ahead):
+    """Today's nodes on the data directories of an unpacked `cluster.tar.gz`."""
+    with contextlib.ExitStack() as stack:
+        cluster = []
+        for number in (1, 2, 3):
+            # The data directories have these addresses.
+            place = {"peers": f"127.77.4.{number}"} | clocks.place(number, ahead)
+            place["environment"]["TURNPIKE_CLUSTER_SECRET"] = ENVIRONMENT["TURNPIKE_CLUSTER_SECRET"]
+            node = Node(directory, number, **place)
+            node.ports["cluster"], node.data = 19400, directory / f"cluster/{number}"
+            stack.callback(node.start("--node-id", str(number)).kill)
+            cluster.append(node)
+        yield [node.wait_ready() for node in cluster]
+
+
+def total_usage(node, usage):
+    """A plan's usage on a day. `None` while the response warns that it is incomplete."""
+    days = {"startDate": usage["day"], "endDate": usage["day"], "limit": 500}
+    found = node.client().get_usage(usagePlanId=usage["plan"], **days)
+    if "x-turnpike-warning" in found["ResponseMetadata"]["HTTPHeaders"]:
+        return None
+    return sum(used for [(used, _)] in found["items"].values())
+
+
+def test_a_cluster_of_0_4_0_returns_the_quota_tokens_that_it_saved_once(tmp_path, clocks, moment):
+    usage = recorded("0.4.0", "reads.json")["0.4.0"]["usage in cluster.tar.gz"]
+    unpack(file_of("0.4.0", "cluster.tar.gz"), tmp_path)
+    saved = tmp_path / "cluster/3/quota-tokens"
+    lines = saved.read_bytes()
+    with stored_cluster(tmp_path, clocks, go_to(moment, usage["day"], 2)) as (*_, last):
+        is_returned = lambda: not saved.exists() and total_usage(last, usage) == usage["requests"]
+        eventually(is_returned, what="the saved tokens", pause=0.2)
+        # A file that is read again, and that ends in the middle of a line, changes nothing.
+        last.stop()
+        saved.write_bytes(lines[:-9])
+        last.start("--node-id", "3").wait_ready()
+        eventually(is_returned, what="the same usage", pause=0.2)
+
+
+def test_a_killed_cluster_of_0_5_0_bills_what_only_a_journal_has(tmp_path, clocks, moment):
+    plans = recorded("0.5.0", "reads.json")["0.5.0"]["usage in cluster.tar.gz"]
+    unpack(file_of("0.5.0", "cluster.tar.gz"), tmp_path)
+    # A journal names the kernel's boot. After another boot, a node must assume a power cut.
+    boot = pathlib.Path("/proc/sys/kernel/random/boot_id").read_bytes().strip()
+    for journal in tmp_path.glob("cluster/*/usage-journal"):
+        head, _, frames = journal.read_bytes().partition(b"\n")
+        journal.write_bytes(head[: -len(boot)] + boot + b"\n" + frames)
+    with stored_cluster(tmp_path, clocks, go_to(moment, plans[0]["day"], 2)) as cluster:
+        totals = lambda: [total_usage(cluster[0], usage) for usage in plans]
+        eventually(lambda: totals() == [it["amount"] for it in plans], what="the usage", pause=0.2)

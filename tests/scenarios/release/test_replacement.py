@@ -2,8 +2,10 @@
 
 import collections
 import contextlib
+import datetime
 import itertools
 import json
+import pathlib
 import shutil
 import subprocess
 import threading
@@ -12,13 +14,14 @@ import time
 import pytest
 from websockets.exceptions import ConnectionClosed
 
-from conftest import BINARY, eventually, fetch, nodes, serve
+from conftest import BINARY, Node, eventually, fetch, nodes, serve
 from functions import call, publish
 from functions import make as make_function
 from integrations import mock
-from plans import COMPONENTS, KEYED, ask, day, make_key, make_plan, used
+from origins import running_origin
+from plans import COMPONENTS, KEYED, ask, day, keyed_api, make_key, make_plan, used
 from portal_accounts import Store
-from releases import PREVIOUS, needs_previous
+from releases import PREVIOUS, founded_by_previous, needs_previous
 from sockets import ME, Socket, make, management
 from stacks import WITH_FUNCTIONS
 from workload import UNCERTAIN, Threads
@@ -28,6 +31,10 @@ pytestmark = needs_previous
 CLIENTS = 3
 LIMIT = 150
 PLENTY = 1_000_000
+ARN = "arn:aws:apigateway:us-east-1::"
+# What the leader logs when it has recorded the release level, and what an older node then says.
+RECORDED = "formats that earlier releases can't read"
+TOO_OLD = "needs a release of level 4"
 GREET = {"app.py": "def handler(event, context):\n    return 'hello ' + event['name']\n"}
 
 
@@ -187,7 +194,59 @@ class Checks:
                 assert client.hear() == text.decode()
 
 
-def test_nodes_are_replaced_one_by_one_and_no_call_fails(cluster):
+def check_resources_of_a_new_node(cluster):
+    """The previous release ignores a tag, and assumes an older behavior for an API, unless the
+    document has members that today's nodes do not use."""
+    new = next(node for node in cluster if node.binary == BINARY)
+    client, (api, _) = new.client(), keyed_api(new)
+    plan, now = make_plan(client, api), datetime.datetime.now(datetime.UTC)
+    expiry = lambda time: {"turnpike:expires": f"{time:%Y-%m-%dT%H:%M:%SZ}"}
+    statuses = lambda value: {ask(it.url(api, "prod", "/pets"), value).status for it in cluster}
+    _, lasting = make_key(client, plan, tags=expiry(now + datetime.timedelta(days=1)))
+    tagged_id, tagged = make_key(client, plan)
+    assert statuses(lasting) == statuses(tagged) == {200}
+    soon = expiry(datetime.datetime.now(datetime.UTC) + datetime.timedelta(seconds=3))
+    _, created = make_key(client, plan, tags=soon)
+    client.tag_resource(resourceArn=f"{ARN}/apikeys/{tagged_id}", tags=soon)
+    eventually(lambda: statuses(created) == statuses(tagged) == {403}, what="the keys' expiry")
+
+    with running_origin() as origin:
+        # Older behavior hides the body behind an empty template, and compresses without a weak tag.
+        call = {"httpMethod": "GET", "uri": origin.url}
+        empty = {"default": {"statusCode": "200", "responseTemplates": {"application/json": ""}}}
+        paths = {
+            "/empty": {"GET": (call | {"type": "http", "responses": empty}, {})},
+            "/proxy": {"GET": (call | {"type": "http_proxy"}, {})},
+        }
+        url = serve(new, paths, **{"x-amazon-apigateway-minimum-compression-size": 10})
+        api = url("").split("/")[-2]
+        # A deployment through the previous release reads the API's own document.
+        for deployer in (None, next(node for node in cluster if node.binary == PREVIOUS)):
+            if deployer:
+                deployer.client().create_deployment(restApiId=api, stageName="prod")
+            for node in cluster:
+                assert fetch(node.url(api, "prod", "/empty")).body
+                packed = fetch(node.url(api, "prod", "/proxy"), headers={"Accept-Encoding": "gzip"})
+                assert packed.headers["ETag"].startswith("W/")
+
+
+def check_that_the_previous_release_stays_out(cluster):
+    logs = [pathlib.Path(f"{node.data}.log") for node in cluster]
+    eventually(lambda: any(RECORDED in log.read_text() for log in logs), what="the release level")
+    late = Node(cluster[0].data.parent, 4, join=cluster[0].address("cluster"), binary=PREVIOUS)
+    assert late.start().process.wait(60) == 1 and TOO_OLD in late.tail(), late.tail()
+    assert len(cluster[0].status()["members"]) == len(cluster)
+
+    member = cluster[1]
+    assert member.stop() == 0
+    member.binary = PREVIOUS
+    assert member.start().process.wait(60) == 1 and TOO_OLD in member.tail(), member.tail()
+    # The attempt has not damaged its data.
+    member.binary = BINARY
+    assert member.start().wait_ready().client().create_rest_api(name="afterward")["id"]
+
+
+def test_nodes_are_replaced_one_by_one_under_keyed_load_and_the_bill_is_exact(cluster):
     first = cluster[0]
     keyed = {"GET": (mock(response="$context.identity.apiKeyId"), KEYED)}
     said = {"GET": (mock(response="round $stageVariables.round"), {})}
@@ -214,6 +273,8 @@ def test_nodes_are_replaced_one_by_one_and_no_call_fails(cluster):
             balancer.replace(node, binary)
             before = changes.rounds
             checks.all()
+            if node is cluster[0]:
+                check_resources_of_a_new_node(cluster)
             eventually(lambda: changes.rounds > before, what="another change")
         eventually(lambda: load.answers["limited", 429], what="the end of a quota")
 
@@ -228,12 +289,25 @@ def test_nodes_are_replaced_one_by_one_and_no_call_fails(cluster):
         return of("counted") == [[counted, PLENTY - counted]] and of("limited") == [[LIMIT, 0]]
 
     eventually(is_counted, what="the use of both keys, to the call")
+    check_that_the_previous_release_stays_out(cluster)
 
 
-def test_features_that_need_every_member_work_with_the_previous_release(tmp_path):
-    """A member of 0.2.0 blocks each of these features, and a later one must not."""
-    place = lambda number: WITH_FUNCTIONS | {"binary": PREVIOUS if number == 2 else BINARY}
-    with nodes(tmp_path, 2, place) as (new, old):
+def test_a_member_that_was_down_during_the_upgrade_returns_with_the_previous_release(tmp_path):
+    with nodes(tmp_path, 1, founded_by_previous) as cluster:
+        voter = cluster[0]
+        learner = Node(tmp_path, 2, join=voter.address("cluster"), binary=PREVIOUS)
+        cluster.append(learner.start("--learner").wait_ready())
+        learner.stop()
+        voter.stop()
+        voter.binary = BINARY
+        api, _ = keyed_api(voter.start().wait_ready())
+        learner.start("--learner").wait_ready()
+        eventually(lambda: fetch(learner.url(api, "prod", "/open")).status == 200)
+
+
+def test_the_previous_release_serves_functions_portals_and_web_acls_of_a_new_node(tmp_path):
+    place = lambda number: WITH_FUNCTIONS | founded_by_previous(number)
+    with nodes(tmp_path, 2, place) as (old, new):
         client = new.client("lambda")
         layer = publish(client, "words", {"python/words.py": "WORD = 'layer'"})
         source = {"app.py": "import words\nhandler = lambda _, it: [words.WORD, it.tenant_id]"}
@@ -260,11 +334,9 @@ def test_features_that_need_every_member_work_with_the_previous_release(tmp_path
         assert {failure["node"] for failure in found["failures"]} == {old.number}
 
 
-@pytest.mark.parametrize(
-    ("others", "joins"), [(PREVIOUS, BINARY), (BINARY, PREVIOUS)], ids=["newer", "older"]
-)
-def test_a_node_that_has_lost_its_data_joins_nodes_of_the_other_release(tmp_path, others, joins):
-    with nodes(tmp_path, 3, lambda _: {"binary": others}) as (first, _, lost):
+@pytest.mark.parametrize("joins", [BINARY, PREVIOUS], ids=["newer", "older"])
+def test_a_node_that_has_lost_its_data_joins_a_mixed_cluster(tmp_path, joins):
+    with nodes(tmp_path, 3, founded_by_previous) as (first, _, lost):
         before = lost.number
         lost.kill()
         shutil.rmtree(lost.data)

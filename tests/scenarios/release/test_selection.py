@@ -2,7 +2,6 @@
 
 import os
 import pathlib
-import runpy
 import subprocess
 import sys
 
@@ -61,27 +60,3 @@ def test_each_file_is_in_exactly_one_part(tmp_path):
     assert sorted(parts[0] + parts[1]) == sorted(names * 2)
     # The two longest files are in different parts.
     assert [part[0] for part in parts] == ["test_helm_cluster", "test_terraform"]
-
-
-@pytest.mark.parametrize(
-    ("change", "error"),
-    [
-        ({}, None),
-        ({"kind": "AWS does it too"}, "one of the kinds"),
-        ({"reason": " "}, "expected a reason"),
-        ({"old": "absent"}, "0 times"),
-        ({"old": "assert"}, "2 times"),
-    ],
-)
-def test_an_accepted_difference_changes_one_expectation_for_a_reason(tmp_path, change, error):
-    accept, file = runpy.run_path(TESTS / "previous/run.py")["accept"], tmp_path / "test_a.py"
-    file.write_text("assert first\nassert second\n")
-    entry = {"file": file.name, "old": "first", "new": "new", "kind": "reworded text"}
-    entry |= {"reason": "The message names the remedy."} | change
-    differences = "[[difference]]\n" + "".join(f'{k} = "{v}"\n' for k, v in entry.items())
-    if error:
-        with pytest.raises(ValueError, match=error):
-            accept(differences, tmp_path)
-    else:
-        accept(differences, tmp_path)
-    assert file.read_text() == f"assert {'first' if error else 'new'}\nassert second\n"

@@ -18,7 +18,7 @@ from workload import Threads
 
 TOLD = "$context.isCanaryRequest $stageVariables.v"
 BASE, CANARY = "false base", "true canary"
-TAG = "canary-sticky"
+TAG = "turnpike:canary-sticky"
 FORMAT = "$context.apiId $context.isCanaryRequest $context.requestId"
 
 

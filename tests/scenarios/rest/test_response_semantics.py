@@ -73,12 +73,8 @@ def paths(origin):
 
 
 class Api:
-    def __init__(self, node, origin, api, version):
-        self.node, self.origin, self.id, self.is_new = node, origin, api, version == "newest"
-        if not self.is_new:
-            arn = f"arn:aws:apigateway:us-east-1::/restapis/{api}"
-            node.client().tag_resource(resourceArn=arn, tags={"turnpike:behavior-version": version})
-            node.client().create_deployment(restApiId=api, stageName="prod")
+    def __init__(self, node, origin, api):
+        self.node, self.origin, self.id = node, origin, api
 
     def resource(self, reply=None, path="/proxy"):
         """Returns a function that requests a URL that is not cached yet."""
@@ -93,20 +89,20 @@ class Api:
         return len(self.origin.seen)
 
 
-@pytest.fixture(scope="module", params=["0.4", "newest"])
-def cache(node, origin, request):
+@pytest.fixture(scope="module")
+def cache(node, origin):
     settings = [
         replace("/*/*/caching/requireAuthorizationForCacheControl", "false"),
         replace("/~1any/ANY/caching/enabled", "true"),
     ]
     binary = {"x-amazon-apigateway-binary-media-types": ["image/png"]}
-    return Api(node, origin, cached(node, paths(origin), *settings, **binary)[1], request.param)
+    return Api(node, origin, cached(node, paths(origin), *settings, **binary)[1])
 
 
-@pytest.fixture(scope="module", params=["0.4", "newest"])
-def packer(node, origin, request):
+@pytest.fixture(scope="module")
+def packer(node, origin):
     url = serve(node, paths(origin), **{"x-amazon-apigateway-minimum-compression-size": 10})
-    return Api(node, origin, url("").split("/")[-2], request.param)
+    return Api(node, origin, url("").split("/")[-2])
 
 
 @pytest.mark.parametrize(
@@ -149,32 +145,32 @@ def test_no_caller_gets_the_cookie_of_another(cache, path, reply, second, calls)
 
 
 @pytest.mark.parametrize(
-    ("path", "reply", "header", "earlier", "newest"),
+    ("path", "reply", "header", "calls"),
     [
-        ("/proxy", {}, "Authorization", 1, 1),
-        ("/proxy", {"Vary": "Accept-Encoding"}, "Cookie", 1, 1),
-        ("/proxy", {"Vary": "Origin, accept-language"}, "Accept-Language", 2, 2),
-        ("/proxy", {"Vary": "X-Tenant"}, "X-Team", 2, 2),
-        ("/proxy", {"Access-Control-Allow-Origin": "https://a"}, "Origin", 2, 2),
-        ("/proxy", {"Vary": "*"}, "X-Other", 4, 4),
-        ("/proxy", {"Cache-Control": "private"}, "Authorization", 4, 4),
-        ("/own", {"Cache-Control": "private"}, "Authorization", 2, 2),
-        ("/own", {"Cache-Control": "private"}, "Cookie", 4, 4),
-        ("/proxy", {":status": 401}, "Authorization", 4, 4),
-        ("/plain", {":status": 401}, "Authorization", 4, 4),
-        ("/proxy", {":status": 422}, "X-Other", 4, 4),
-        ("/proxy", {":status": 302}, "Cookie", 1, 4),
-        ("/plain", {":status": 503}, "X-Other", 1, 4),
-        ("/proxy", {":status": 503}, "X-Other", 1, 4),
-        ("/proxy", {"Cache-Control": "no-store"}, "X-Other", 1, 4),
-        ("/proxy", {"Cache-Control": "max-age=60", "Age": "60"}, "X-Other", 1, 4),
+        ("/proxy", {}, "Authorization", 1),
+        ("/proxy", {"Vary": "Accept-Encoding"}, "Cookie", 1),
+        ("/proxy", {"Vary": "Origin, accept-language"}, "Accept-Language", 2),
+        ("/proxy", {"Vary": "X-Tenant"}, "X-Team", 2),
+        ("/proxy", {"Access-Control-Allow-Origin": "https://a"}, "Origin", 2),
+        ("/proxy", {"Vary": "*"}, "X-Other", 4),
+        ("/proxy", {"Cache-Control": "private"}, "Authorization", 4),
+        ("/own", {"Cache-Control": "private"}, "Authorization", 2),
+        ("/own", {"Cache-Control": "private"}, "Cookie", 4),
+        ("/proxy", {":status": 401}, "Authorization", 4),
+        ("/plain", {":status": 401}, "Authorization", 4),
+        ("/proxy", {":status": 422}, "X-Other", 4),
+        ("/proxy", {":status": 302}, "Cookie", 4),
+        ("/plain", {":status": 503}, "X-Other", 4),
+        ("/proxy", {":status": 503}, "X-Other", 4),
+        ("/proxy", {"Cache-Control": "no-store"}, "X-Other", 4),
+        ("/proxy", {"Cache-Control": "max-age=60", "Age": "60"}, "X-Other", 4),
     ],
 )
-def test_the_calls_that_two_callers_cause(cache, path, reply, header, earlier, newest):
+def test_the_calls_that_two_callers_cause(cache, path, reply, header, calls):
     get = cache.resource(reply, path)
     for value in "äöäö":
         get({header: value})
-    assert cache.calls == (newest if cache.is_new else earlier)
+    assert cache.calls == calls
 
 
 def test_a_similar_header_name_selects_its_own_variant(cache):
@@ -210,7 +206,7 @@ def test_the_cache_separates_what_the_gateway_itself_varies(cache):
     get = cache.resource(path="/any")
     assert {get(verb="HEAD").headers["Content-Length"] for _ in "ab"} == {str(len(BODY))}
     assert (get().body, cache.calls) == (BODY, 2)
-    assert ("Age" in get().headers) == cache.is_new
+    assert "Age" in get().headers
     get = cache.resource(path="/template")
     assert [get({"Accept": "text/xml"}).text, get().text] == ["<a/>", "café"]
     get = cache.resource(path="/function")
@@ -240,7 +236,7 @@ def test_a_compressed_response_is_a_variant(packer):
     assert (gzip.decompress(packed.body), unchanged.status) == (BODY, 304)
     responses = [plain, packed, head, unchanged]
     assert {it.headers["Vary"] for it in responses} == {"Origin, Accept-Encoding"}
-    tag = f"W/{ETAG}" if packer.is_new else ETAG
+    tag = f"W/{ETAG}"
     assert [it.headers["ETag"] for it in responses] == [ETAG, tag, tag, tag]
     assert (head.headers["Content-Encoding"], head.headers["Content-Length"]) == ("gzip", None)
 
@@ -299,7 +295,7 @@ def test_an_http_mapping_removes_only_the_callers_similar_headers(node, origin, 
 def test_an_http_api_obeys_directives_with_arguments(node, origin, control):
     api = http_apis.HttpApi([node], CorsConfiguration={"AllowOrigins": ["*"]})
     api.route("$default", http_apis.url(origin.url))
-    api.tag_stage({"response-cache": "ttl=600"})
+    api.tag_stage({"turnpike:response-cache": "ttl=600"})
     reply = json.dumps({"Cache-Control": control, "X-User": "$user"})
     responses = [api.ask("GET /", {"X-Reply": reply, "X-User": it}).headers for it in "ab"]
     assert [(it["X-User"], it["Vary"]) for it in responses] == [("a", "origin"), ("b", "origin")]

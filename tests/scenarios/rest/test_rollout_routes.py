@@ -13,8 +13,8 @@ import time
 import pytest
 
 import sockets
-from conftest import BINARY, eventually, fetch, nodes, refused, replace, serve
-from releases import PREVIOUS, SECOND, needs_previous, needs_second
+from conftest import eventually, fetch, nodes, replace, serve
+from releases import founded_by_previous, needs_previous
 from workload import Threads, leader_of
 
 # The criteria keep their defaults. Only the pace differs.
@@ -236,7 +236,7 @@ def test_a_rollout_warns_only_about_routes_with_traffic(stage, fault, kind):
     stage.call("/rare", node=2)
     assert "warning: GET /rare has traffic, but" in stage.command("start", *flags).stdout
     assert stage.canary("status")["rollout"] is None
-    stage.client.tag_resource(resourceArn=stage.arn, tags={"canary-rollout": "hold=1h"})
+    stage.client.tag_resource(resourceArn=stage.arn, tags={"turnpike:canary-rollout": "hold=1h"})
     stage.client.create_deployment(restApiId=stage.api, stageName="prod")
     warnings = stage.wait(bool)["warnings"]
     assert [(it["route"], it["kind"]) for it in warnings] == [("GET /rare", kind)]
@@ -377,8 +377,8 @@ def test_callers_never_reach_a_tagged_canary_although_the_leader_dies(tmp_path, 
     with nodes(tmp_path, 3) as cluster:
         stage = Stage(cluster, shop)
         tags = {
-            "canary-rollout": "mirror=1h mirror-sample=100 interval=1s max-slowdown=off",
-            "canary-sticky": "source-ip",
+            "turnpike:canary-rollout": "mirror=1h mirror-sample=100 interval=1s max-slowdown=off",
+            "turnpike:canary-sticky": "source-ip",
         }
         stage.client.tag_resource(resourceArn=stage.arn, tags=tags)
         leader = leader_of(cluster)
@@ -417,39 +417,34 @@ def test_websocket_apis_are_judged_by_route_and_cannot_be_mirrored(stage):
         assert verdict(stage.wait(is_over)) == ("rolled-back", "gone", "lost route")
 
 
+def hand_over(node, successor):
+    """Makes the successor lead a cluster of two. A leader that stops transfers its role."""
+
+    def leads():
+        if leader_of([node, successor]) is successor:
+            return True
+        node.stop()
+        node.start().wait_ready()
+
+    eventually(leads, within=90, what="another leader")
+
+
 @needs_previous
 def test_a_node_of_the_previous_release_mirrors_requests(tmp_path, shop):
-    place = lambda number: {"binary": PREVIOUS if number == 2 else BINARY}
-    with nodes(tmp_path, 2, place) as cluster:
-        stage = Stage(cluster, shop)
+    with nodes(tmp_path, 2, founded_by_previous) as (old, new):
+        hand_over(old, new)
+        stage = Stage([new, old], shop)
         stage.start("rare-500", **MIRROR)
         rollout = stage.wait(lambda it: stage.call("/rare", node=1) and it["state"] != "running")
         assert verdict(rollout) == ("rolled-back", "GET /rare", "5xx responses")
 
 
-@needs_second
-def test_with_a_node_of_0_2_0_routes_are_judged_but_not_mirrored(tmp_path, shop):
-    place = lambda number: {"binary": SECOND if number == 3 else BINARY}
-    with nodes(tmp_path, 3, place) as cluster:
-        stage = Stage(cluster, shop)
-        done = stage.command("start", *stage.flags("x", MIRROR))
-        assert done.returncode == 1 and "upgrade all nodes first" in done.stderr
-        tags = {"canary-rollout": "mirror=5m"}
-        tag = lambda: stage.client.tag_resource(resourceArn=stage.arn, tags=tags)
-        refused(tag, "BadRequestException", 400)
-        with Callers(stage, ["/busy", "/rare"]):
-            stage.start("rare-500", **QUICK)
-            assert stage.ends()["state"] == "rolled-back"
-        # The earlier release can read what this one has stored.
-        assert stage.canary("status", node=2)["rollout"]["state"] == "rolled-back"
-
-
 @needs_previous
-@pytest.mark.parametrize("earlier", [1, 2])
-def test_a_rollout_is_decided_with_a_node_of_the_previous_release(tmp_path, shop, earlier):
-    place = lambda number: {"binary": PREVIOUS if number == earlier else BINARY}
-    with nodes(tmp_path, 2, place) as cluster:
-        stage = Stage(cluster, shop)
+@pytest.mark.parametrize("leader", [0, 1], ids=["previous", "current"])
+def test_a_rollout_is_decided_with_a_node_of_the_previous_release(tmp_path, shop, leader):
+    with nodes(tmp_path, 2, founded_by_previous) as cluster:
+        hand_over(cluster[1 - leader], cluster[leader])
+        stage = Stage([cluster[leader], cluster[1 - leader]], shop)
         with Callers(stage, ["/busy"]):
             for fault, state in ("500", "rolled-back"), ("same", "promoted"):
                 stage.start(fault, steps=[30, 60], hold="1s", minRequests=30, maxSlowdown="off")

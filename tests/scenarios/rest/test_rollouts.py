@@ -256,7 +256,7 @@ def test_calls_of_aws_adjust_a_rollout_or_end_it(stage):
 def test_a_tag_rolls_new_deployments_out_unseen_by_clients_of_aws(stage):
     tag = "steps=10/60 hold=1s interval=1s min-requests=30"
     arn = f"arn:aws:apigateway:us-east-1::/restapis/{stage.api}/stages/prod"
-    stage.client.tag_resource(resourceArn=arn, tags={"canary-rollout": tag})
+    stage.client.tag_resource(resourceArn=arn, tags={"turnpike:canary-rollout": tag})
     with Callers(stage.nodes, stage.api) as callers:
         stage.client.update_stage(
             **stage.place,
@@ -281,7 +281,7 @@ def test_a_tag_rolls_new_deployments_out_unseen_by_clients_of_aws(stage):
 
 def test_a_deleted_deployment_is_served_as_long_as_a_stage_needs_it(stage):
     other = {"restApiId": stage.api, "stageName": "other"}
-    held = {"canary-rollout": "steps=50 hold=1h"}
+    held = {"turnpike:canary-rollout": "steps=50 hold=1h"}
     stage.client.create_stage(**other, deploymentId=stage.base, variables={"mode": "fine"})
     for place in (stage.place, other):
         arn = f"arn:aws:apigateway:us-east-1::/restapis/{stage.api}/stages/{place['stageName']}"
@@ -321,7 +321,9 @@ def test_what_is_wrong_is_told(stage):
     assert "a rollout of this stage is in progress" in done.stderr
     stage.canary("rollback")
     arn = f"arn:aws:apigateway:us-east-1::/restapis/{stage.api}/stages/prod"
-    wrong = lambda: stage.client.tag_resource(resourceArn=arn, tags={"canary-rollout": "steps=x"})
+    wrong = lambda: stage.client.tag_resource(
+        resourceArn=arn, tags={"turnpike:canary-rollout": "steps=x"}
+    )
     refused(wrong, "BadRequestException", 400)
 
 

@@ -13,8 +13,6 @@ import time
 import pytest
 
 REPORTED_FILES = 20
-# The duration of a scenario without its fixtures, for tests/previous/choose.py.
-CALL = pytest.StashKey[float]()
 
 
 def cpu_seconds():
@@ -33,18 +31,12 @@ def pytest_sessionstart(session):
         path.write_text("")
 
 
-def pytest_runtest_makereport(item, call):
-    if call.when == "call":
-        item.stash[CALL] = call.duration
-
-
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_protocol(item):
     began, used = time.monotonic(), cpu_seconds()
     result = yield
     if path := item.config.getoption("--costs-file"):
         cost = {"seconds": time.monotonic() - began, "cpu": cpu_seconds() - used}
-        cost["call"] = item.stash.get(CALL, cost["seconds"])
         with path.open("a") as file:
             file.write(json.dumps({"scenario": item.nodeid, **cost}) + "\n")
     return result

@@ -9,7 +9,7 @@ from conftest import replace
 from plans import ask, make_key, make_plan
 
 KEYS_PER_IMPORT = 1000
-PREFER_SERVING = {"availability": "prefer-serving"}
+PREFER_SERVING = {"turnpike:availability": "prefer-serving"}
 THROTTLE = {"rateLimit": 10, "burstLimit": 20}
 WAITS = ("turnpike_quota_waits_total", "turnpike_rate_waits_total")
 

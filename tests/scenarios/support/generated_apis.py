@@ -299,6 +299,6 @@ class Deployer:
                 Target=f"integrations/{target}",
                 AuthorizationType="AWS_IAM" if route.protection == "iam" else "NONE",
             )
-        tags = {"response-cache": "ttl=600"} if api.cache else {}
+        tags = {"turnpike:response-cache": "ttl=600"} if api.cache else {}
         self.v2.create_stage(ApiId=made, StageName=STAGE, AutoDeploy=True, Tags=tags)
         return made

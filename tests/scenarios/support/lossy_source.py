@@ -4,7 +4,6 @@ docs/internals/aws/exports.md#losses-of-exports has the sources.
 """
 
 import json
-import re
 
 from source_relay import Handler, Relay
 
@@ -43,11 +42,11 @@ class Lossy(Handler):
                 content = json.dumps(change(json.loads(content))).encode()
             except TypeError:
                 return 500, {}, b'{"message": "Internal Server Error"}'
-        return status, headers, re.sub(rb"<TurnpikeCluster>.*</TurnpikeCluster>", b"", content)
+        return status, headers, content
 
 
 def like_aws(node):
-    """A relay that does not identify itself as a cluster, and whose exports are lossy."""
+    """A relay whose exports are lossy."""
     relay = Relay(node.admin, speed=250)
     relay.RequestHandlerClass = Lossy
     return relay

@@ -80,7 +80,7 @@ class Pool:
 
 def front(nodes, origin, **members):
     """An HTTP API that forwards everything, and logs calls and tunnels."""
-    api = HttpApi(nodes, Tags={"rest-features": "api-keys"})
+    api = HttpApi(nodes, Tags={"turnpike:rest-features": "api-keys"})
     api.route("$default", url(origin, **members))
     names = "apiId requestId status grpc.status responseLength tunnel.duration tunnel.bytesReceived tunnel.closeReason"
     line = json.dumps({name: f"$context.{name}" for name in names.split()})

@@ -29,7 +29,9 @@ needs_clients = pytest.mark.skipif(
 
 def tag(node, api, value="on", stage="prod"):
     arn = stage_arn(f"/apis/{api}/stages/{stage}")
-    node.client("apigatewayv2").tag_resource(ResourceArn=arn, Tags={"websocket-resume": value})
+    node.client("apigatewayv2").tag_resource(
+        ResourceArn=arn, Tags={"turnpike:websocket-resume": value}
+    )
 
 
 def make(node, routes, **settings):

@@ -168,11 +168,16 @@ class Handler(http.server.BaseHTTPRequestHandler):
         return 200, {"Content-Type": "application/json"}, json.dumps(page).encode()
 
     def forward(self, body):
+        """The node's response, without the signs by which a command would recognize a cluster."""
+        status, headers, content = self.exchange(body, ("x-amz", "content-type"))
+        return status, headers, re.sub(rb"<TurnpikeCluster>.*</TurnpikeCluster>", b"", content)
+
+    def exchange(self, body, kept_headers):
         connection = http.client.HTTPConnection(self.server.source, timeout=60)
         try:
             connection.request(self.command, self.path, body or None, dict(self.headers))
             response = connection.getresponse()
-            is_kept = lambda name: name.lower().startswith(("x-amz", "content-type"))
+            is_kept = lambda name: name.lower().startswith(kept_headers)
             headers = {name: value for name, value in response.getheaders() if is_kept(name)}
             return response.status, headers, response.read()
         finally:
@@ -262,7 +267,8 @@ class Interrupter(Handler):
     first line matches the relay's `pattern`, it kills the relay's `process`."""
 
     def do_GET(self):
-        response = self.forward(self.rfile.read(int(self.headers.get("Content-Length") or 0)))
+        body = self.rfile.read(int(self.headers.get("Content-Length") or 0))
+        response = self.exchange(body, ("x-amz", "x-turnpike", "content-type"))
         if re.match(self.server.pattern, self.requestline):
             self.server.process.kill()
             self.close_connection = True

@@ -193,7 +193,7 @@ class Rig:
         )
         guard = {"AuthorizationType": "CUSTOM", "AuthorizerId": authorizer["AuthorizerId"]}
         self.api.route("ANY /authorizer", url(origins["http"]), **guard)
-        self.api.tag_stage({"websocket-passthrough": "on"})
+        self.api.tag_stage({"turnpike:websocket-passthrough": "on"})
 
     def run(self, step: Coroutine) -> object:
         return asyncio.run_coroutine_threadsafe(step, self.loop).result(120)

@@ -132,7 +132,9 @@ def test_the_openai_client_streams_during_a_rollout(three):
         assert next(slow) == "old"
         plan = "steps=50 hold=2s interval=1s min-requests=30 max-slowdown=off"
         stage = f"arn:aws:apigateway:us-east-1::/apis/{api.id}/stages/live"
-        node.client("apigatewayv2").tag_resource(ResourceArn=stage, Tags={"canary-rollout": plan})
+        node.client("apigatewayv2").tag_resource(
+            ResourceArn=stage, Tags={"turnpike:canary-rollout": plan}
+        )
         api.words[api.words.index(old.url)] = new.url
         assert not api.imports()["isLive"]
         seen = []

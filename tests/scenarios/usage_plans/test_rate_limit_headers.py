@@ -14,7 +14,7 @@ from integrations import cached, mock
 from plans import COMPONENTS, KEYED, ask, day, keyed_api, make_key, make_plan
 from stacks import Stack, resource
 
-TAG = "rate-limit-headers"
+TAG = "turnpike:rate-limit-headers"
 ON = {TAG: "on"}
 FIELDS = ("RateLimit", "RateLimit-Policy", "Retry-After")
 # One token in 1,024 seconds, so that no bucket refills during a test.
@@ -199,7 +199,9 @@ def test_streamed_responses_and_errors_have_the_headers(one, backend):
 
 def test_an_http_api_can_expose_the_headers_to_browsers(one, backend):
     cors = {"AllowOrigins": ["*"], "ExposeHeaders": list(FIELDS)}
-    api = http_apis.HttpApi([one], Tags={"rest-features": "api-keys"}, CorsConfiguration=cors)
+    api = http_apis.HttpApi(
+        [one], Tags={"turnpike:rest-features": "api-keys"}, CorsConfiguration=cors
+    )
     api.route("GET /pets", http_apis.url(f"http://{backend}"), ApiKeyRequired=True)
     client = one.client()
     throttle = {"rateLimit": SLOW, "burstLimit": 1}

@@ -1,7 +1,6 @@
 """Rates of keys across nodes that are gone, silent, distant or of the previous release."""
 
 import collections
-import json
 import signal
 import time
 
@@ -9,7 +8,7 @@ import pytest
 
 from conftest import BINARY, eventually, nodes
 from links import distant_nodes
-from plans import ask, day, keyed_api, make_key, make_plan
+from plans import ask, keyed_api, make_key, make_plan
 from releases import PREVIOUS, needs_previous
 
 
@@ -96,7 +95,6 @@ def test_nodes_of_two_releases_share_the_buckets_of_keys(tmp_path):
     with nodes(tmp_path, 2, lambda _: {"binary": next(binaries)}) as (old, new):
         client, (api, _) = old.client(), keyed_api(old)
         plan = make_plan(client, api, throttle={"rateLimit": 1, "burstLimit": 10})
-        small, metered = (make_plan(client, api, quota=day(limit)) for limit in (99, 100))
         urls = [node.url(api, "prod", "/pets") for node in (new, old)]
         # Each node owns the buckets of about half of the keys.
         for value in [make_key(client, plan)[1] for _ in range(20)]:
@@ -105,8 +103,3 @@ def test_nodes_of_two_releases_share_the_buckets_of_keys(tmp_path):
             assert statuses[:9] == [200] * 9 and set(statuses) <= {200, 429}
             assert statuses.count(200) <= 10 + 3 + time.monotonic() - began
         assert waits(new, plan) > 0, "near the limit, requests ask the owner"
-
-        found = json.loads(old.command("upgrade", "check", "--output", "json").stdout)["findings"]
-        named = {it["check"]: [one["id"] for one in it["subjects"]] for it in found}
-        assert (named["plan-rates"], named["withheld-quota"]) == ([plan], [metered])
-        assert set(named["usage-journal"]) == {plan, small, metered}

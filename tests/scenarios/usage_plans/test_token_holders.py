@@ -16,7 +16,7 @@ from plans import COMPONENTS, WORDS, day, keyed_api, make_key, make_plan, used
 from user_pools import Key, arn
 
 ARN = "arn:aws:apigateway:us-east-1::"
-TAG = "usage-identifier"
+TAG = "turnpike:usage-identifier"
 numbers = itertools.count()
 
 
@@ -65,7 +65,7 @@ class Shop:
         self.client.tag_resource(resourceArn=self.arn, tags={TAG: claims})
 
     def plan(self, holders=None, **members):
-        tags = {"token-holders": str(holders)} if holders else {}
+        tags = {"turnpike:token-holders": str(holders)} if holders else {}
         return make_plan(self.client, self.id, tags=tags, **members)
 
     def ask(self, path="/pool", pool="own", headers=None, **claims):
@@ -111,7 +111,9 @@ def test_new_holders_get_one_key_each_and_an_exact_quota(three, client, issuer):
     assert f"usage plan {plan} has reached its limit of 2 keys" in shop.reason(
         shop.ask(tenant=late)
     )
-    client.tag_resource(resourceArn=f"{ARN}/usageplans/{plan}", tags={"token-holders": "3"})
+    client.tag_resource(
+        resourceArn=f"{ARN}/usageplans/{plan}", tags={"turnpike:token-holders": "3"}
+    )
     assert shop.ask(tenant=late).status == 200
     other = shop.plan(holders=5)
     assert other in shop.reason(shop.ask(tenant=tenant()))
@@ -129,7 +131,7 @@ def test_concurrent_enrollments_stop_at_the_limit(three, client, issuer):
 def test_a_sticky_canary_keeps_a_holder_on_one_side(three, client, issuer):
     shop = Shop(three, issuer)
     _, secret = make_key(client, shop.plan(holders=10))
-    client.tag_resource(resourceArn=shop.arn, tags={"canary-sticky": "api-key"})
+    client.tag_resource(resourceArn=shop.arn, tags={"turnpike:canary-sticky": "api-key"})
     # Only the canary responds with this text.
     for resource in client.get_resources(restApiId=shop.id)["items"]:
         if resource["path"] in ("/pool", "/key"):
@@ -149,9 +151,9 @@ def test_a_sticky_canary_keeps_a_holder_on_one_side(three, client, issuer):
 
 def test_a_plan_that_can_enroll_no_holders_is_reported(three, client):
     api, _ = keyed_api(three[0])
-    plan = make_plan(client, api, tags={"token-holders": "5"})
+    plan = make_plan(client, api, tags={"turnpike:token-holders": "5"})
     lines = lambda: open(f"{three[0].data}.log", encoding="utf-8").read().splitlines()
-    warning = "the tag token-holders has no effect"
+    warning = "the tag turnpike:token-holders has no effect"
     eventually(lambda: any(warning in line and plan in line for line in lines()))
 
 
@@ -182,7 +184,9 @@ def test_operators_manage_holders_like_other_keys(three, client, issuer):
 def test_a_move_cannot_lock_a_holder_out_of_a_stage(three, client, issuer):
     kept, lost, name = Shop(three, issuer), Shop(three, issuer), tenant()
     stages = [{"apiId": shop.id, "stage": "prod"} for shop in (kept, lost)]
-    free = client.create_usage_plan(name="free", apiStages=stages, tags={"token-holders": "9"})
+    free = client.create_usage_plan(
+        name="free", apiStages=stages, tags={"turnpike:token-holders": "9"}
+    )
     eventually(lambda: kept.ask(tenant=name).status == 200)
     (key,), gold = members(client, free["id"]).values(), kept.plan()
     move = lambda: client.create_usage_plan_key(usagePlanId=gold, keyId=key, keyType="API_KEY")
@@ -239,7 +243,7 @@ def test_several_claims_identify_a_holder_together(three, client, issuer):
 
 
 def test_only_strings_and_integers_identify_a_holder(three, client, issuer, functions):
-    api = HttpApi(three, Tags={"rest-features": "api-keys"})
+    api = HttpApi(three, Tags={"turnpike:rest-features": "api-keys"})
     served = function(played(functions, lambda _: "served"))
     api.route("GET /open", served)
     api.tag_stage({TAG: "custom:org"})
@@ -259,7 +263,9 @@ def test_only_strings_and_integers_identify_a_holder(three, client, issuer, func
     api.call("update_stage", StageName="$default", AccessLogSettings=log)
     shop = Shop(three, issuer, "custom:org")
     stages = [{"apiId": api.id, "stage": "$default"}, {"apiId": shop.id, "stage": "prod"}]
-    plan = client.create_usage_plan(name="all", apiStages=stages, tags={"token-holders": "9"})["id"]
+    plan = client.create_usage_plan(
+        name="all", apiStages=stages, tags={"turnpike:token-holders": "9"}
+    )["id"]
 
     api.nodes = itertools.repeat(three[0])
     usable = ["acme", 42, "42", "Jané & Co", "x" * 256]
@@ -293,7 +299,7 @@ def test_invalid_tags_and_values_are_rejected(three, client, issuer):
     for value in ["", "a  b", "a a", "a b c d", "a=b", "é", "x" * 129]:
         rejected("claim names", client.tag_resource, resourceArn=shop.arn, tags={TAG: value})
     for value in ["", "all", "0", "100001"]:
-        tags = {"token-holders": value}
+        tags = {"turnpike:token-holders": value}
         rejected("from 1 to 100000", client.tag_resource, resourceArn=plan, tags=tags)
         rejected("from 1 to 100000", client.create_usage_plan, name="plan", tags=tags)
     for value in ["acme", "tenant=", "sub=a&iss=b", "a=1&a=2", "a=5%", "a=b\n"]:

@@ -346,7 +346,9 @@ def handler(event, context):
 
 
 def test_an_http_api_that_deploys_automatically_follows_its_tags(node, backend):
-    api = HttpApi([node], Tags={"rest-features": "api-keys", "turnpike:cost:$default": "3"})
+    api = HttpApi(
+        [node], Tags={"turnpike:rest-features": "api-keys", "turnpike:cost:$default": "3"}
+    )
     api.route("$default", proxied(f"http://{backend}"), ApiKeyRequired=True)
     client, arn = node.client(), f"arn:aws:apigateway:us-east-1::/apis/{api.id}"
     plan = make_plan(client, api.id, "$default", tags={"turnpike:counts": "units"})
@@ -361,7 +363,7 @@ def test_an_http_api_that_deploys_automatically_follows_its_tags(node, backend):
 
 
 def test_a_cost_that_nobody_pays_is_reported(node, backend):
-    tags = {"rest-features": "api-keys", "turnpike:cost:GET /nothing": "3"}
+    tags = {"turnpike:rest-features": "api-keys", "turnpike:cost:GET /nothing": "3"}
     api = HttpApi([node], Tags=tags)
     api.route("$default", proxied(f"http://{backend}"), ApiKeyRequired=True)
     make_plan(node.client(), api.id, "$default")

@@ -16,7 +16,9 @@ UNITS = {"turnpike:counts": "units"}
 def test_a_grpc_call_costs_nothing_if_its_service_fails(node):
     with Orders() as orders:
         pool = Pool(node, [orders.address], "--protocol-version", "grpc")
-        api = HttpApi([node], Tags={"rest-features": "api-keys", "turnpike:cost:$default": "25"})
+        api = HttpApi(
+            [node], Tags={"turnpike:rest-features": "api-keys", "turnpike:cost:$default": "25"}
+        )
         api.route("$default", url(pool.url), ApiKeyRequired=True)
         client, stub = node.client(), Stub(node.address("gateway"), api.host)
         key, value = make_key(client, plan := make_plan(client, api.id, "$default", tags=UNITS))
@@ -87,7 +89,9 @@ def test_a_migration_keeps_costs_units_and_an_expiry(tmp_path):
 
 def test_a_migration_keeps_the_deployed_costs_of_an_http_api(backend, tmp_path):
     with pair(tmp_path) as (source, target):
-        api = HttpApi([source], Tags={"rest-features": "api-keys", "turnpike:cost:$default": "40"})
+        api = HttpApi(
+            [source], Tags={"turnpike:rest-features": "api-keys", "turnpike:cost:$default": "40"}
+        )
         api.route("$default", url(f"http://{backend}"), ApiKeyRequired=True)
         api.call("create_stage", StageName="pinned")
         api.call("create_deployment", StageName="pinned")

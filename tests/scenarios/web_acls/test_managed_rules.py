@@ -11,7 +11,6 @@ from acl_rules import (
     BLOCK,
     COUNT,
     counted,
-    doctor,
     has,
     listed,
     managed,
@@ -21,11 +20,9 @@ from acl_rules import (
     samples,
     update,
 )
-from conftest import AS_AT_AWS, BINARY, eventually, fetch, nodes, refused, serve
+from conftest import AS_AT_AWS, fetch, nodes, refused, serve
 from http_apis import url
 from identities import statement, user
-from migrations import migrate
-from releases import THIRD, needs_third
 
 INJECTION = "?id=1%27%20or%201=1--"
 SQL = "sql/SQLi_QUERYARGUMENTS"
@@ -114,62 +111,3 @@ def test_what_only_aws_rejects_gets_a_warning(tmp_path, one):
             assert "AWS rejects" in answer["ResponseMetadata"]["HTTPHeaders"]["x-turnpike-warning"]
             with pytest.raises(ClientError, match="WAFInvalidParameterException"):
                 protect(strict, "", rules)
-
-
-def storing(_):
-    return {"binary": THIRD, "environment": {"TURNPIKE_WEB_ACL_UNSUPPORTED": "store"}}
-
-
-def restart(node, binary=BINARY):
-    node.stop()
-    node.binary = binary
-    node.start().wait_ready()
-
-
-@needs_third
-def test_a_rollback_does_not_enforce_rules_that_only_counted(tmp_path):
-    old = {"sql": (managed("SQLi"), AS_IS), "rust": (matching("Body", "ab++"), BLOCK)}
-    template = lambda rules, **more: {"Resources": {"Acl": stacks.web_acl(*listed(rules)), **more}}
-    with nodes(tmp_path, 1, storing) as (node,):
-        stack = stacks.Stack(node).create(template(old))
-        restart(node)
-        for rules in {"sql": (managed("SQLi"), COUNT)}, {"rust": old["rust"]}:
-            stack.update(template(rules, Bad=stacks.failing("Acl")), "UPDATE_ROLLBACK_COMPLETE")
-            assert "the rule sql only counts" in str(doctor(node))
-
-
-@needs_third
-def test_an_upgrade_changes_nothing_until_the_web_acl_is_updated(tmp_path, backend):
-    rules = {"sql": (managed("SQLi"), AS_IS), "shell": (matching("QueryString", "[;&&|]"), BLOCK)}
-
-    with nodes(tmp_path, 2, storing) as both:
-        api, acl = protected_api(both, backend, rules)
-        statuses = lambda: {
-            api.ask(f"GET /{it}").status for it in (INJECTION, "?a;b") for _ in both
-        }
-        assert "only count" in both[0].command("upgrade", "check").stdout
-        restart(both[0])
-        update(both[0], acl, rules)
-        assert statuses() == {200}
-        # The old node could not compile it, and would fail all requests.
-        with pytest.raises(ClientError, match="invalid"):
-            update(both[0], acl, {"r": (matching("Body", "{{.*}}"), BLOCK)})
-        restart(both[1])
-        assert statuses() == {200} and counted(both[0], acl) == {(SQL, "$default", True): 3}
-        findings = "\n".join(doctor(both[0]))
-        assert "the rule sql only counts" in findings and "1 of its patterns" in findings
-        (tmp_path / "target").mkdir()
-        with nodes(tmp_path / "target", 1) as (target,):
-            result = migrate(both[0].admin, target, check=False)
-            assert result.findings("sql is not enforced at the source")
-            assert result.findings("had Rust's syntax")
-        update(both[1], acl, rules)
-        assert statuses() == {403} and "ok web ACLs: all rules are enforced" in doctor(both[0])
-        restart(both[1], THIRD)
-        # This release records no start, so the other node learns it from its next probe.
-        eventually(lambda: "node 2 runs a release before 0.4.0" in str(doctor(both[0])))
-        both[1].client("wafv2").tag_resource(
-            ResourceARN=acl["ARN"], Tags=[{"Key": "a", "Value": ""}]
-        )
-        restart(both[1])
-        assert statuses() == {403}

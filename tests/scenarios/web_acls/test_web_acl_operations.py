@@ -10,9 +10,8 @@ import botocore.exceptions
 import pytest
 
 from acl_rules import doctor
-from conftest import KEY, SECRET, Node, eventually, fetch, nodes, plain, refused
+from conftest import KEY, SECRET, eventually, fetch, nodes, plain, refused
 from identities import statement, user
-from releases import SECOND, needs_second
 from signatures import signed
 
 INVALID, MISSING = "WAFInvalidParameterException", "WAFNonexistentItemException"
@@ -449,23 +448,3 @@ def test_a_backup_restores_web_acls_with_their_associations(pair, waf, tmp_path)
         restored = new.client("wafv2")
         assert acl.get(restored) == acl.get() and stage.web_acl(restored) == acl.arn
         eventually(lambda: fetch(new.url(stage.api, "live", "/")).status == 403)
-
-
-@needs_second
-def test_a_member_of_0_2_0_prevents_associations_and_is_reported(tmp_path):
-    with nodes(tmp_path, 1) as [new]:
-        acl, stage = Resource(new.client("wafv2"), "WebACL"), Stage(new)
-        stage.protect(acl)
-        old = Node(tmp_path, 2, join=new.address("cluster"), binary=SECOND).start()
-        try:
-            old.wait_ready()
-            warning = "warning web ACLs: node 2 runs a release without web ACLs"
-            eventually(lambda: any(it.startswith(warning) for it in doctor(new)))
-            assert "Upgrade all nodes" in failure(lambda: stage.protect(acl))
-            # This release leaves the association behind.
-            old.client().delete_stage(restApiId=stage.api, stageName="live")
-            acl.delete()
-            stage.create()
-            assert stage.web_acl(acl.client) is None
-        finally:
-            old.kill()

@@ -311,10 +311,10 @@ def test_operators_see_waiting_and_resumed_connections(cluster):
 def test_the_tag_is_validated_and_turns_the_subprotocol_on_and_off(cluster, app):
     node = cluster[0]
     api = make(node, app.routes)
-    invalid = "Invalid value 'yes' of tag 'websocket-resume': expected on or off"
+    invalid = "Invalid value 'yes' of tag 'turnpike:websocket-resume': expected on or off"
     refused(lambda: tag(node, api, "yes"), "BadRequestException", 400, invalid)
     rest = serve(node, {"/a": {"GET": (rest_mock(), {})}})("").split("/")[-2]
-    arn, tags = stage_arn(f"/restapis/{rest}/stages/prod"), {"websocket-resume": "on"}
+    arn, tags = stage_arn(f"/restapis/{rest}/stages/prod"), {"turnpike:websocket-resume": "on"}
     tag_rest = lambda: node.client().tag_resource(resourceArn=arn, tags=tags)
     refused(tag_rest, "BadRequestException", 400)
     client = Raw(node, api)

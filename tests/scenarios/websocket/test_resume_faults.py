@@ -10,12 +10,10 @@ import pytest
 from azure.messaging.webpubsubclient import WebPubSubClient
 
 import browser as browsers
-import sockets
 import websocket
-from conftest import BINARY, eventually, nodes, refused
+from conftest import eventually, nodes
 from networks import healed
-from releases import THIRD, needs_third
-from resumable import MODULES, PROTOCOL, Crowd, Raw, balancer, make, needs_clients, tag
+from resumable import MODULES, PROTOCOL, Crowd, Raw, balancer, make, needs_clients
 from sockets import DISCONNECTED, JOIN, ME, Told, broadcast, http_proxy, management, mock, recorded
 
 
@@ -159,18 +157,3 @@ def test_a_restored_cluster_does_not_wait_for_the_nodes_of_its_backup(trio, tmp_
         assert node.command("cluster", "restore", file).returncode == 0
         assert {Raw(node, api, it.ticket).closed() for it in clients} == {1008}
         assert Raw(node, api).request(1, data={"action": "me"}) is None
-
-
-@needs_third
-def test_no_connection_is_resumable_while_an_earlier_release_runs(tmp_path):
-    with nodes(tmp_path, 3, lambda _: {"binary": THIRD}) as started:
-        tagged, untagged = make(started[0], {"me": ME}), sockets.make(started[0], {"me": ME})
-        for node in started:
-            node.stop()
-            node.binary = BINARY
-            node.start().wait_ready()
-            if node is started[1]:
-                refused(lambda: tag(started[1], untagged), "ConflictException", 409)
-                assert sockets.refused(node, tagged, subprotocols=[PROTOCOL])[0] == 503
-                assert "finish the upgrade" in node.command("failures", tagged, "prod").stdout
-        assert Raw(started[2], tagged).request(1, data={"action": "me"}) is None

@@ -39,7 +39,7 @@ def echo():
 
 def tunneled(nodes, origin, **members):
     api = front(nodes, origin, **members)
-    api.tag_stage({"websocket-passthrough": "on"})
+    api.tag_stage({"turnpike:websocket-passthrough": "on"})
     api.path = f"/_aws/execute-api/{api.id}/socket"
     return api
 
@@ -126,11 +126,15 @@ def test_a_handshake_passes_every_phase_and_counts_once(node, echo):
 
 def test_without_the_tag_a_handshake_is_a_plain_request(node, echo):
     api = tunneled([node], f"http://{echo}")
-    refused(lambda: api.tag_stage({"websocket-passthrough": "yes"}), "BadRequestException", 400)
-    api.tag_stage({"websocket-passthrough": "off"})
+    refused(
+        lambda: api.tag_stage({"turnpike:websocket-passthrough": "yes"}), "BadRequestException", 400
+    )
+    api.tag_stage({"turnpike:websocket-passthrough": "off"})
     with client(node, api) as connection:
         assert (connection.status, connection.body) == (200, b"plain")
-    assert "websocket-passthrough=on" in node.command("failures", api.id, "$default").stdout
+    assert (
+        "turnpike:websocket-passthrough=on" in node.command("failures", api.id, "$default").stdout
+    )
 
 
 @pytest.mark.parametrize(

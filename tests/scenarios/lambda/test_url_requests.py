@@ -1,6 +1,6 @@
-"""What callers and functions observe of a function URL, by its behavior version.
+"""What callers and functions observe of a function URL.
 
-The values of version 0.5 are in docs/internals/aws/functions.md#function-urls with their sources.
+The values are in docs/internals/aws/functions.md#function-urls with their sources.
 """
 
 import http.client
@@ -10,11 +10,11 @@ import urllib.parse
 import pytest
 
 from browser import Browser, program
-from conftest import BINARY, fetch, nodes
+from conftest import fetch, nodes
 from functions import NODE, make
-from releases import PREVIOUS, needs_previous
+from releases import founded_by_previous, needs_previous
 from signatures import sign, signed
-from stacks import WITH_FUNCTIONS, Stack, inline_function, ref, resource
+from stacks import WITH_FUNCTIONS
 
 # Returns the result in the request's body, or else its event.
 BUFFERED = """exports.handler = async (event, context) => {
@@ -32,14 +32,13 @@ STREAMING = """exports.handler = awslambda.streamifyResponse(async (event, out) 
 CORS = {"AllowOrigins": ["http://app.test"], "AllowMethods": ["PUT"], "AllowHeaders": ["*"]}
 PREFLIGHT = {"Origin": "http://app.test", "Access-Control-Request-Method": "PUT"}
 NUL = "\0" * 8
-TAG = "turnpike:behavior-version"
 
 
 class Url:
-    def __init__(self, node, name, code=BUFFERED, tags=None, **settings):
+    def __init__(self, node, name, code=BUFFERED, **settings):
         self.client, self.name = node.client("lambda"), name
-        made = make(self.client, name, {"app.js": code}, NODE, Timeout=60, Tags=tags or {})
-        self.arn, settings = made["FunctionArn"], {"AuthType": "NONE"} | settings
+        make(self.client, name, {"app.js": code}, NODE, Timeout=60)
+        settings = {"AuthType": "NONE"} | settings
         self.url = self.client.create_function_url_config(FunctionName=name, **settings)[
             "FunctionUrl"
         ]
@@ -213,109 +212,12 @@ def test_a_handler_and_a_url_may_differ_in_streaming(node):
     assert shown(url.post({"text": "a"})) == (200, "application/octet-stream", "a")
 
 
-def observe(url, stream):
-    """What a program that works with 0.4.0 can see."""
-    event = url.event("$default/a%2Fb", Cookie="a=1")
-    about, own = event["requestContext"], {"Access-Control-Allow-Origin": "*", "Server": "own"}
-    response = url.post({"statusCode": 200, "headers": own, "body": "a"}, Origin="http://app.test")
-    return [
-        (event["rawPath"], about["accountId"], len(about["requestId"]), sorted(event["headers"])),
-        sorted((k.lower(), v) for k, v in response.headers.items() if k.lower() not in VARYING),
-        bool(response.headers["apigw-requestid"]),
-        shown(url.post("throw")),
-        url.open("?204", "OPTIONS", PREFLIGHT).status,
-        shown(stream.post({"text": f'{{"statusCode":201}}{NUL}a'})),
-        shown(stream.post({"text": "a"})),
-        shown(
-            stream.post(
-                {"type": "application/vnd.awslambda.http-integration-response", "text": "a"}
-            )
-        ),
-    ]
-
-
-VARYING = ("date", "apigw-requestid")
-
-
-@needs_previous
-def test_a_url_of_the_previous_release_keeps_its_behavior_until_it_is_told(tmp_path):
-    with nodes(tmp_path, 1, lambda _: WITH_FUNCTIONS | {"binary": PREVIOUS}) as (node,):
-        url = Url(node, "old", Cors=CORS)
-        stream = Url(node, "old-stream", STREAMING, InvokeMode="RESPONSE_STREAM")
-        before = observe(url, stream)
-        node.binary = BINARY
-        checked = json.loads(node.command("upgrade", "check", "--output", "json").stdout)
-        (finding,) = [it for it in checked["findings"] if it["check"] == "function-urls"]
-        assert {it["id"] for it in finding["subjects"]} == {"old", "old-stream"}
-        node.stop()
-        node.start().wait_ready()
-        url.update(Cors=CORS)
-        assert observe(url, stream) == before
-        # What failed before works now.
-        assert url.open("", "OPTIONS", PREFLIGHT).status == url.open("pa2%Fth").status == 200
-        assert url.post({"statusCode": 302, "body": {}}).status == 302
-        zipped = {"type": "application/zip", "text": f"PK{NUL}"}
-        assert shown(stream.post(zipped)) == (200, *zipped.values())
-        url.update(AuthType="AWS_IAM")
-        assert url.open("", "OPTIONS", PREFLIGHT).status == 200
-
-        assert observe(Url(node, "again", tags={TAG: "0.4"}, Cors=CORS), stream) == before
-        url.client.tag_resource(Resource=url.arn, Tags={TAG: "0.5"})
-        url.update(AuthType="NONE")
-        assert url.event("a%2Fb")["rawPath"] == "/a%2Fb"
-
-
 @needs_previous
 def test_a_new_url_is_the_same_on_a_node_of_the_previous_release(tmp_path):
-    place = lambda number: WITH_FUNCTIONS | {"binary": PREVIOUS if number == 2 else BINARY}
+    place = lambda number: WITH_FUNCTIONS | founded_by_previous(number)
     with nodes(tmp_path, 2, place) as cluster:
-        api = Url(cluster[0], "mixed").url.split("/")[-2]
-        assert [fetch(it.url(api, "a%2Fb")).json()["rawPath"] for it in cluster] == ["/a/b"] * 2
-
-
-def url_template(**settings):
-    code = "def handler(event, _): return {'path': event['rawPath']}"
-    grant = {"Action": "lambda:InvokeFunctionUrl", "FunctionUrlAuthType": "NONE", "Principal": "*"}
-    parts = inline_function("Echo", code) | {
-        "Grant": resource("Lambda::Permission", FunctionName=ref("Echo"), **grant),
-        "Url": resource(
-            "Lambda::Url", TargetFunctionArn=ref("Echo.Arn"), AuthType="NONE", **settings
-        ),
-    }
-    return {"Resources": parts, "Outputs": {"Url": {"Value": ref("Url.FunctionUrl")}}}
-
-
-@needs_previous
-def test_backups_and_stack_updates_keep_a_urls_version(tmp_path):
-    def move(action, node):
-        done = node.command("cluster", action, tmp_path / "backup")
-        assert done.returncode == 0, done.stderr
-
-    def paths(node):
-        return [fetch(node.url(it, "a%2Fb")).json()["path"] for it in ids]
-
-    def create(node):
-        stack = Stack(node).create(url_template())
-        ids.append(stack.outputs()["Url"].split("/")[-2])
-        return stack
-
-    ids, places = [], [tmp_path / name for name in ("old", "upgraded", "restored")]
-    for place in places:
-        place.mkdir()
-    with nodes(places[0], 1, lambda _: WITH_FUNCTIONS | {"binary": PREVIOUS}) as (node,):
-        old = create(node)
-        move("backup", node)
-    with nodes(places[1], 1, lambda _: WITH_FUNCTIONS) as (node,):
-        move("restore", node)
-        old.client = node.client("cloudformation")
-        old.update(url_template(Cors=CORS))
-        create(node)
-        assert paths(node) == ["/a/b", "/a%2Fb"]
-        (tmp_path / "backup").unlink()
-        move("backup", node)
-    with nodes(places[2], 1, lambda _: WITH_FUNCTIONS) as (node,):
-        move("restore", node)
-        assert paths(node) == ["/a/b", "/a%2Fb"]
+        api = Url(cluster[1], "mixed").url.split("/")[-2]
+        assert [fetch(it.url(api, "a%2Fb")).json()["rawPath"] for it in cluster] == ["/a%2Fb"] * 2
 
 
 @pytest.mark.parametrize("public", ["http://apis.test", "http://{api}.apis.test"])
@@ -326,16 +228,3 @@ def test_a_url_follows_the_public_address(tmp_path, public):
         address = f"http://{node.address('gateway')}{url.path}$default/a%2Fb"
         event = fetch(address, headers={"Host": url.netloc}).json()
         assert url.netloc.endswith("apis.test") and event["rawPath"] == "/$default/a%2Fb"
-
-
-@needs_previous
-def test_a_tag_from_before_the_upgrade_applies_to_a_url_that_is_created_again(tmp_path):
-    with nodes(tmp_path, 1, lambda _: WITH_FUNCTIONS | {"binary": PREVIOUS}) as (node,):
-        url = Url(node, "tagged")
-        url.client.tag_resource(Resource=url.arn, Tags={TAG: "0.4"})
-        node.stop()
-        node.binary = BINARY
-        node.start().wait_ready()
-        url.client.delete_function_url_config(FunctionName=url.name)
-        made = url.client.create_function_url_config(FunctionName=url.name, AuthType="NONE")
-        assert fetch(made["FunctionUrl"] + "a%2Fb").json()["rawPath"] == "/a/b"
