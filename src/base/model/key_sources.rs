@@ -3,8 +3,7 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 
-use crate::rest::spelled;
-use crate::tagged::Tagged;
+use crate::rest::{Strings, spelled};
 use crate::transparent::is_transparent;
 
 /// The tag of an API that lists its [`KeySource`]s, separated by spaces.
@@ -50,14 +49,14 @@ pub struct KeySources(Vec<KeySource>);
 
 impl KeySources {
     /// Reads an API's tags. Returns `None` if the API handles keys as AWS does.
-    pub fn of(api: &impl Tagged, is_http_api: bool) -> Option<Self> {
-        let words = api.tag(KEY_SOURCES_TAG).unwrap_or_default().split(' ');
+    pub fn of(tags: &Strings, is_http_api: bool) -> Option<Self> {
+        let words = tags.get(KEY_SOURCES_TAG).map_or("", String::as_str).split(' ');
         let named = Vec::from_iter(words.filter_map(KeySource::parse));
         if !named.is_empty() {
             return Some(Self(named));
         }
         // A stack gives its tags to all of its APIs, but only an HTTP API can be transparent.
-        (is_http_api && is_transparent(api))
+        (is_http_api && is_transparent(tags))
             .then(|| Self(vec![KeySource::Header, KeySource::Bearer, KeySource::Basic]))
     }
 

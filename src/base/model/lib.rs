@@ -32,7 +32,6 @@ pub mod readings;
 pub mod rest;
 pub mod sampling;
 pub mod spelling;
-mod tagged;
 pub mod tags;
 pub mod text;
 pub mod throttling;

@@ -6,7 +6,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::id::{ApiId, StageName};
 use crate::rest::{Strings, Verb, spelled};
-use crate::tagged::tagged;
 
 /// Length of the IDs of portals, products and pages.
 pub const ID_LENGTH: usize = 10;
@@ -76,8 +75,6 @@ pub struct Product {
     /// Tags.
     pub tags: Strings,
 }
-
-tagged!(Product);
 
 /// The order of a product's pages, by their IDs.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

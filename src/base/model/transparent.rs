@@ -3,8 +3,7 @@
 
 use std::time::Duration;
 
-use crate::rest::spelled;
-use crate::tagged::Tagged;
+use crate::rest::{Strings, spelled};
 use crate::text::is_alphanumeric_or;
 
 /// The tag that makes an HTTP API transparent, with the value `on`.
@@ -75,20 +74,20 @@ pub struct Transparency {
 
 impl Transparency {
     /// Reads an API's tags. Returns `None` if the API is not transparent.
-    pub fn of(api: &impl Tagged) -> Option<Self> {
-        let number = |tag| api.tag(tag)?.parse::<u32>().ok().map(u64::from);
-        is_transparent(api).then(|| Self {
+    pub fn of(tags: &Strings) -> Option<Self> {
+        let number = |tag: &str| tags.get(tag)?.parse::<u32>().ok().map(u64::from);
+        is_transparent(tags).then(|| Self {
             max_request: number(MAX_REQUEST_TAG).unwrap_or(DEFAULT_REQUEST_MIB) << 20,
             timeout: number(TIMEOUT_TAG).map(Duration::from_secs),
-            host: api.tag(BACKEND_HOST_TAG).and_then(BackendHost::parse),
-            credential_header: api.tag(CREDENTIAL_TAG).map(str::to_owned),
+            host: tags.get(BACKEND_HOST_TAG).and_then(|it| BackendHost::parse(it)),
+            credential_header: tags.get(CREDENTIAL_TAG).cloned(),
         })
     }
 }
 
 /// Whether an API has the tag that makes it transparent.
-pub fn is_transparent(api: &impl Tagged) -> bool {
-    api.tag(TRANSPARENT_TAG) == Some("on")
+pub fn is_transparent(tags: &Strings) -> bool {
+    tags.get(TRANSPARENT_TAG).is_some_and(|it| it == "on")
 }
 
 /// Whether a header can carry a backend's credential.

@@ -17,7 +17,6 @@ use turnpike_control::wire::{Answer, Error};
 use turnpike_iam::Caller;
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
 use turnpike_model::rest::ROLLOUT_TAG;
-use turnpike_model::tags::Tagged;
 use turnpike_model::{http, rest};
 use turnpike_rollouts::difference::{self, MAX_DIFFERENCES, Parts};
 
@@ -208,7 +207,7 @@ fn current(documents: &Documents<'_>, api: &ApiId) -> Result<Current, Error> {
 
 fn stages(documents: &Documents<'_>, api: &ApiId) -> Result<Vec<Served>, Error> {
     let rest = documents.list(&keys::stages(api))?.into_iter().map(|stage| Served {
-        starts_rollout: stage.value.tag(ROLLOUT_TAG).is_some()
+        starts_rollout: stage.value.tags.contains_key(ROLLOUT_TAG)
             && stage.value.served().shown().canary.is_none(),
         name: stage.value.name,
         deployment: Some(stage.value.deployment),
@@ -216,7 +215,7 @@ fn stages(documents: &Documents<'_>, api: &ApiId) -> Result<Vec<Served>, Error> 
         auto_deploy: false,
     });
     let v2 = documents.list(&keys::api_stages(api))?.into_iter().map(|stage| Served {
-        starts_rollout: stage.value.tag(ROLLOUT_TAG).is_some() && stage.value.deployment.is_some(),
+        starts_rollout: stage.value.tags.contains_key(ROLLOUT_TAG) && stage.value.deployment.is_some(),
         name: stage.value.name,
         deployment: stage.value.deployment,
         canary: stage.value.canary.map(|canary| canary.deployment),

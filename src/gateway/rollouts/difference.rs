@@ -9,7 +9,7 @@ use turnpike_model::closure::Closure;
 use turnpike_model::cost::COST_TAG;
 use turnpike_model::id::{ApiId, DeploymentId};
 use turnpike_model::key_sources::KEY_SOURCES_TAG;
-use turnpike_model::tags::{CORS_TAG, PREFLIGHTS_TAG, Tagged};
+use turnpike_model::tags::{CORS_TAG, PREFLIGHTS_TAG};
 use turnpike_model::text::capitalized;
 use turnpike_model::transparent::{DEPENDENT_TAGS, TRANSPARENT_TAG};
 use turnpike_model::{http, rest};
@@ -61,7 +61,8 @@ pub fn parts_of_deployment(
 
 /// The parts of a REST API's deployment.
 pub fn parts_of_rest(snapshot: &rest::Snapshot) -> Parts {
-    let mut parts = Parts::from([("API".to_owned(), api_part(&snapshot.api, &snapshot.closures))]);
+    let api = api_part(&snapshot.api, &snapshot.api.tags, &snapshot.closures);
+    let mut parts = Parts::from([("API".to_owned(), api)]);
     for resource in &snapshot.resources {
         let methods = resource.methods.iter();
         parts.extend(
@@ -79,7 +80,8 @@ pub fn parts_of_rest(snapshot: &rest::Snapshot) -> Parts {
 
 /// The parts of a deployment of an API of V2. A route has its integration with it.
 pub fn parts_of_http(snapshot: &http::Snapshot) -> Parts {
-    let mut parts = Parts::from([("API".to_owned(), api_part(&snapshot.api, &snapshot.closures))]);
+    let api = api_part(&snapshot.api, &snapshot.api.tags, &snapshot.closures);
+    let mut parts = Parts::from([("API".to_owned(), api)]);
     let integrations: HashMap<_, _> =
         snapshot.integrations.iter().map(|found| (&found.integration.id, found)).collect();
     for route in &snapshot.routes {
@@ -106,10 +108,10 @@ fn named<'a, T: Serialize>(
 }
 
 /// The tags of an API that take effect by a deployment.
-pub fn deployed_tags(api: &impl Tagged) -> rest::Strings {
+pub fn deployed_tags(all: &rest::Strings) -> rest::Strings {
     let named =
         [CORS_TAG, PREFLIGHTS_TAG, http::TRANSFER_MODE_TAG, KEY_SOURCES_TAG, TRANSPARENT_TAG];
-    let mut tags = api.tags().clone();
+    let mut tags = all.clone();
     tags.retain(|key, _| {
         key.starts_with(COST_TAG) || named.iter().chain(&DEPENDENT_TAGS).any(|name| name == key)
     });
@@ -117,14 +119,14 @@ pub fn deployed_tags(api: &impl Tagged) -> rest::Strings {
 }
 
 /// An API's own settings, with the tags that take effect by a deployment.
-fn api_part(api: &(impl Serialize + Tagged), closures: &[Closure]) -> Value {
+fn api_part(api: &impl Serialize, tags: &rest::Strings, closures: &[Closure]) -> Value {
     let mut shown = part(api);
     // Otherwise, tools would skip the deployment that opens the routes, because it changes nothing.
     if !closures.is_empty() {
         shown["closedRoutes"] =
             closures.iter().flat_map(|it| &it.routes).map(String::as_str).collect();
     }
-    for (key, value) in deployed_tags(api) {
+    for (key, value) in deployed_tags(tags) {
         shown[format!("tags.{key}")] = value.into();
     }
     shown

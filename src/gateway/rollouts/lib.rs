@@ -47,7 +47,6 @@ pub use rollout::{Present, Standing};
 pub use rollouts::{Rollouts, Start};
 pub use stage::BY_ROLLOUT;
 pub use start::Started;
-pub use start::rolls_out;
 pub use turn::Order;
 pub use view::shown;
 pub use warnings::Warning;

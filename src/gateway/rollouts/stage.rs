@@ -4,7 +4,6 @@ use turnpike_catalog::{Documents, Edit, Error, Stored, keys};
 use turnpike_model::http;
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
 use turnpike_model::rest::{self, Canary, History, ROLLOUT_TAG, Strings};
-use turnpike_model::tags::Tagged;
 
 use crate::leftovers::release;
 
@@ -93,8 +92,8 @@ impl Stage {
     /// The plan of the stage's tag.
     pub(crate) fn tagged_plan(&self) -> Option<&str> {
         match self {
-            Self::Rest(stage) => stage.value.tag(ROLLOUT_TAG),
-            Self::Http(stage) => stage.value.tag(ROLLOUT_TAG),
+            Self::Rest(stage) => stage.value.tags.get(ROLLOUT_TAG).map(String::as_str),
+            Self::Http(stage) => stage.value.tags.get(ROLLOUT_TAG).map(String::as_str),
         }
     }
 

@@ -3,8 +3,7 @@
 use futures_util::future::BoxFuture;
 use serde_json::{Value, json};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
-use turnpike_model::rest::{ROLLOUT_TAG, Strings};
-use turnpike_model::tags::Tagged;
+use turnpike_model::rest::Strings;
 
 use crate::difference::{Difference, differences, parts_of_deployment};
 use crate::error::Error;
@@ -96,9 +95,4 @@ impl Rollouts {
         canary.insert(VARIABLES.to_owned(), json!(given));
         Ok((differences(&base, &canary), warnings))
     }
-}
-
-/// Whether new deployments of a stage are rolled out step by step.
-pub fn rolls_out(stage: &impl Tagged) -> bool {
-    stage.tag(ROLLOUT_TAG).is_some()
 }

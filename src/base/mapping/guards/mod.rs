@@ -30,7 +30,7 @@ pub struct MethodGuard {
 impl MethodGuard {
     /// The guards of a REST API's methods, in the snapshot's order.
     pub fn of_methods(snapshot: &rest::Snapshot, variables: &Strings) -> Vec<Self> {
-        let (mut all, costs) = (Vec::new(), Costs::of(&snapshot.api));
+        let (mut all, costs) = (Vec::new(), Costs::of(&snapshot.api.tags));
         for rest::SnapshotResource { path, methods, .. } in &snapshot.resources {
             for method in methods {
                 let checks_body = snapshot.request_validators.iter().any(|validator| {
@@ -62,7 +62,7 @@ impl MethodGuard {
         }
         let integrations: HashMap<_, _> =
             snapshot.integrations.iter().map(|it| (&it.integration.id, &it.integration)).collect();
-        let costs = Costs::of(&snapshot.api);
+        let costs = Costs::of(&snapshot.api.tags);
         let guard = |route: &http::Route| {
             let key = RouteKey::parse(&route.key)?;
             let (verb, path) = match key {

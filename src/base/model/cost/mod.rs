@@ -6,8 +6,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use crate::http::RouteKey;
-use crate::rest::{PathPart, Verb};
-use crate::tagged::Tagged;
+use crate::rest::{PathPart, Strings, Verb};
 use crate::text::is_alphanumeric_or;
 pub use path::{CostPath, CostStep};
 
@@ -159,8 +158,8 @@ pub struct Costs(BTreeMap<String, (String, Cost)>);
 
 impl Costs {
     /// Reads the cost tags.
-    pub fn of(api: &impl Tagged) -> Self {
-        let entries = cost_tags(api).filter_map(|(name, value)| {
+    pub fn of(tags: &Strings) -> Self {
+        let entries = cost_tags(tags).filter_map(|(name, value)| {
             let (verb, path) = RouteKey::parse(name.strip_prefix(COST_TAG)?)?.as_method();
             Some((shape(verb, path), (name.to_owned(), Cost::parse(value).ok()?)))
         });
@@ -190,8 +189,8 @@ impl Costs {
 }
 
 /// The names and values of an API's cost tags.
-pub fn cost_tags(api: &impl Tagged) -> impl Iterator<Item = (&str, &str)> {
-    let own = api.tags().iter().filter(|(name, _)| name.starts_with(COST_TAG));
+pub fn cost_tags(tags: &Strings) -> impl Iterator<Item = (&str, &str)> {
+    let own = tags.iter().filter(|(name, _)| name.starts_with(COST_TAG));
     own.map(|(name, value)| (name.as_str(), value.as_str()))
 }
 
@@ -208,7 +207,6 @@ fn shape(verb: Verb, path: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rest::Strings;
 
     #[test]
     fn a_cost_is_read_and_written_in_one_form() {

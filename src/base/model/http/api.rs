@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 use super::{Cors, Integration};
 use crate::id::{ApiId, is_url_id};
 use crate::rest::{IpAddressType, Strings, TransferMode, spelled};
-use crate::tagged::tagged;
 
 /// The tag of an HTTP API that sets the default transfer mode of its `HTTP_PROXY` integrations.
 /// AWS's clients can set a tag, but do not know an integration's own member.
@@ -45,8 +44,6 @@ pub struct Api {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cors: Option<Cors>,
 }
-
-tagged!(Api);
 
 impl Api {
     /// The transfer mode of an HTTP API's integration, if it or the API's tag has one.

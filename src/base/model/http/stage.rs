@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 use super::{CACHE_TAG, ResponseCache};
 use crate::id::{DeploymentId, StageName};
 use crate::rest::{AccessLog, Canary, History, Served, Strings, spelled};
-use crate::tagged::{Tagged, tagged};
 
 /// A stage of an API of V2.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -49,8 +48,6 @@ pub struct Stage {
     pub is_managed: bool,
 }
 
-tagged!(Stage);
-
 /// Settings of one route, or of all routes; absent members were never set.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct RouteSettings {
@@ -78,7 +75,7 @@ impl Stage {
 
     /// The cache that its tag asks for, if it is an HTTP API's.
     pub fn cache(&self) -> Option<ResponseCache> {
-        ResponseCache::parse(self.tag(CACHE_TAG)?).ok()
+        ResponseCache::parse(self.tags.get(CACHE_TAG)?).ok()
     }
 
     /// The effective settings of a route: its own, completed with the defaults.

@@ -4,7 +4,6 @@ use serde::{Deserialize, Serialize};
 
 use super::{Strings, spelled};
 use crate::id::{ApiId, ResourceId};
-use crate::tagged::tagged;
 
 /// A REST API.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -45,8 +44,6 @@ pub struct RestApi {
     /// The resource `/`.
     pub root: ResourceId,
 }
-
-tagged!(RestApi);
 
 /// The endpoint of an API.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -8,7 +8,6 @@ use time::format_description::well_known::Rfc3339;
 
 use super::Strings;
 use crate::id::{ApiKeyId, UsagePlanId};
-use crate::tagged::{Tagged, tagged};
 
 /// The tag of an API key with the time at which the key stops working.
 pub const EXPIRES_TAG: &str = "turnpike:expires";
@@ -63,8 +62,6 @@ pub struct ApiKey {
     pub value: SealedValue,
 }
 
-tagged!(ApiKey);
-
 /// A value that a key had before a rotation.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct FormerValue {
@@ -102,7 +99,7 @@ impl ApiKey {
 
     /// The time at which the key stops working, in seconds since 1970.
     pub fn expires(&self) -> Option<i64> {
-        parse_expiry(self.tag(EXPIRES_TAG)?)
+        parse_expiry(self.tags.get(EXPIRES_TAG)?)
     }
 
     /// Whether the key has stopped working at `now`.

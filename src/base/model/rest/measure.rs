@@ -1,7 +1,6 @@
 //! The choice between requests and units for a usage plan (docs/units.md).
 
-use super::spelled;
-use crate::tagged::Tagged;
+use super::{Strings, spelled};
 
 /// The tag of a usage plan that names its [`Measure`].
 pub const COUNTS_TAG: &str = "turnpike:counts";
@@ -20,8 +19,8 @@ spelled!(
 
 impl Measure {
     /// The measure in the tags of a usage plan.
-    pub fn of(plan: &impl Tagged) -> Self {
-        plan.tag(COUNTS_TAG).and_then(Self::parse).unwrap_or_default()
+    pub fn of(tags: &Strings) -> Self {
+        tags.get(COUNTS_TAG).and_then(|it| Self::parse(it)).unwrap_or_default()
     }
 
     /// The measure among the tags of a usage plan in a response.

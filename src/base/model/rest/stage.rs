@@ -6,7 +6,6 @@ use serde::{Deserialize, Serialize};
 
 use super::{Canary, History, Served, Strings, spelled};
 use crate::id::{DeploymentId, StageName};
-use crate::tagged::tagged;
 
 /// A stage.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -45,8 +44,6 @@ pub struct Stage {
     #[serde(default, skip_serializing_if = "History::is_empty")]
     pub history: History,
 }
-
-tagged!(Stage);
 
 impl Stage {
     /// What it serves.

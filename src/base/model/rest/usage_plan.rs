@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 use super::Measure;
 use super::{Strings, spelled};
 use crate::id::{ApiId, ApiKeyId, StageName, UsagePlanId};
-use crate::tagged::{Tagged, tagged};
 
 /// The tag of a usage plan that adds `RateLimit` headers to responses: `on` or `off`.
 pub const RATE_LIMIT_HEADERS_TAG: &str = "turnpike:rate-limit-headers";
@@ -40,8 +39,6 @@ pub struct UsagePlan {
     #[serde(default, skip_serializing_if = "Strings::is_empty")]
     pub tags: Strings,
 }
-
-tagged!(UsagePlan);
 
 /// A stage that a plan includes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -110,12 +107,12 @@ impl ApiStage {
 impl UsagePlan {
     /// Whether responses report a key's limits to its caller.
     pub fn reports_limits(&self) -> bool {
-        self.tag(RATE_LIMIT_HEADERS_TAG) == Some("on")
+        self.tags.get(RATE_LIMIT_HEADERS_TAG).is_some_and(|it| it == "on")
     }
 
     /// The quantity that the plan's quota and usage count.
     pub fn measure(&self) -> Measure {
-        Measure::of(self)
+        Measure::of(&self.tags)
     }
 
     /// A stage that both plans include, if there is one.

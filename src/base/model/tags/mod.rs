@@ -1,7 +1,6 @@
 //! Turnpike's own tags: the settings that AWS's operations have no member for.
 //!
-//! [`TAGS`] is the source of validation, of the manual's reference and of the console's fields. Code
-//! reads a tag through [`Tagged::tag`].
+//! [`TAGS`] is the source of validation, of the manual's reference and of the console's fields.
 
 mod mistakes;
 mod table;
@@ -9,7 +8,6 @@ mod table;
 use crate::cost::{COST_TAG, Cost};
 use crate::http::{self, Protocol, ResponseCache};
 use crate::rest::{Sticky, UsageIdentifier, parse_expiry};
-pub use crate::tagged::Tagged;
 use crate::transparent::is_credential_header;
 pub use mistakes::{TagMistake, mistakes};
 pub use table::{

@@ -5,7 +5,7 @@ use super::stage_variables;
 use turnpike_catalog::{Documents, Edit};
 use turnpike_control::wire::{Error, Input, Members, Operation, as_boolean, as_number};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
-use turnpike_model::rest::{Canary, Served, Stage, Strings};
+use turnpike_model::rest::{Canary, ROLLOUT_TAG, Served, Stage, Strings};
 
 /// The stage as clients of AWS see it, who may change it so and pass it to [`changed`].
 pub(super) fn shown(stage: &Stage) -> Stage {
@@ -15,7 +15,7 @@ pub(super) fn shown(stage: &Stage) -> Stage {
 /// The stage after a client has changed what it saw to `wanted`: where the stage's tag says so, a
 /// new deployment is rolled out, and the old one is served meanwhile.
 pub(super) fn changed(stage: &Stage, wanted: &Stage) -> Stage {
-    let is_rolled_out = turnpike_rollouts::rolls_out(wanted);
+    let is_rolled_out = wanted.tags.contains_key(ROLLOUT_TAG);
     with(wanted, stage.served().changed(wanted.served(), is_rolled_out))
 }
 

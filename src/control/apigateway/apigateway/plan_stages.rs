@@ -17,7 +17,6 @@ use turnpike_model::rest::{
     ApiKey, ApiStage, TOKEN_HOLDERS_TAG, USAGE_IDENTIFIER_TAG, UsagePlan, UsagePlanKey,
     holder_limit,
 };
-use turnpike_model::tags::Tagged;
 
 /// Keys of a plan that are read at a time.
 const PIECE: usize = 1000;
@@ -86,7 +85,7 @@ impl Target<'_> {
     pub(super) fn warn_of_unused_enrollment(&self, id: &UsagePlanId) {
         let is_unused = self.control.catalog.read(|documents| {
             let plan = documents.get(&keys::usage_plan(id)).ok()??.value;
-            plan.tag(TOKEN_HOLDERS_TAG)?;
+            plan.tags.get(TOKEN_HOLDERS_TAG)?;
             let tags = |ApiStage { api, stage, .. }: &ApiStage| {
                 let rest = documents.get(&keys::stage(api, stage)).ok()?.map(|it| it.value.tags);
                 rest.or_else(|| Some(documents.get(&keys::api_stage(api, stage)).ok()??.value.tags))

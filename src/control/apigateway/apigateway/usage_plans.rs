@@ -12,7 +12,7 @@ use turnpike_control::Control;
 use turnpike_control::wire::{Answer, Error, Input, Members, Page, operations};
 use turnpike_model::id::{ApiId, ApiKeyId, StageName, UsagePlanId};
 use turnpike_model::rest::{ApiStage, Quota, TOKEN_HOLDERS_TAG, Throttle, UsagePlan};
-use turnpike_model::tags::{TagHolder, Tagged};
+use turnpike_model::tags::{TagHolder};
 
 /// AWS's message for a plan that there isn't.
 pub(super) const MISSING: &str = "Invalid Usage Plan ID specified";
@@ -47,7 +47,7 @@ impl Target<'_> {
             self.read(|documents| plan_stages::associate(documents, &[], &plan, Edit::new()))?;
         let edit = edit.create(&key, &plan).create(&keys::usage_plan_joined(&plan.id), &None);
         let index = self.commit(edit).await?;
-        if plan.tag(TOKEN_HOLDERS_TAG).is_some() {
+        if plan.tags.contains_key(TOKEN_HOLDERS_TAG) {
             self.control.settle(index).await;
         }
         self.warn_of_unused_enrollment(&plan.id);

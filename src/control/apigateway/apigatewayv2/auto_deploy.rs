@@ -17,7 +17,6 @@ use turnpike_control::{Control, WAS_SAVED, auto_deploy, retry_on_conflict};
 use turnpike_model::http::{Deployment, Stage};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
 use turnpike_model::rest::{PastDeployment, ROLLOUT_TAG};
-use turnpike_model::tags::Tagged;
 
 const DESCRIPTION: &str = "Automatic deployment triggered by changes to the Api configuration";
 /// Who has deployed, as the stage's history shows it.
@@ -263,7 +262,7 @@ fn forget(documents: &Documents<'_>, api: &ApiId, moving: &[Stored<Stage>]) -> R
     // rolled out step by step.
     let stages = documents.list(&keys::api_stages(api))?;
     let is_kept = |stage: &Stage| {
-        moving.iter().all(|it| it.value.name != stage.name) || stage.tag(ROLLOUT_TAG).is_some()
+        moving.iter().all(|it| it.value.name != stage.name) || stage.tags.contains_key(ROLLOUT_TAG)
     };
     let stages: Vec<_> = stages.into_iter().filter(|stage| is_kept(&stage.value)).collect();
     let is_served = |id: &DeploymentId| stages.iter().any(|stage| stages::serves(&stage.value, id));

@@ -93,7 +93,7 @@ fn check_proxy(api: &Api, integration: &Integration) -> Result<(), Error> {
         check_mappings(mappings, Direction::Request)?;
     }
     for (status, mappings) in integration.response_parameters.iter().flatten() {
-        if status != ANY_STATUS || !is_transparent(api) {
+        if status != ANY_STATUS || !is_transparent(&api.tags) {
             check_status(status)?;
         }
         check_mappings(mappings, Direction::Response)?;

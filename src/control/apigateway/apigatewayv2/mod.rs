@@ -105,7 +105,7 @@ impl Target<'_> {
         let Some(Taggable::Api(api)) = Taggable::parse(arn) else { return retag.await };
         let settings = || {
             let found = self.read(|documents| find_api(documents, &api)).ok()?.value;
-            Some(deployed_tags(&found))
+            Some(deployed_tags(&found.tags))
         };
         let (before, response) = (settings(), retag.await?);
         if settings() != before {

@@ -13,7 +13,7 @@ use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::{Answer, Error, Input, Members};
 use turnpike_model::http::{DEFAULT, Protocol, Stage};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
-use turnpike_model::rest::{AccessLog, Served};
+use turnpike_model::rest::{AccessLog, ROLLOUT_TAG, Served};
 use turnpike_model::tags::TagHolder;
 
 /// Maximum number of stages of an API: AWS's limit.
@@ -222,7 +222,7 @@ pub(super) fn rolled_out(stage: &Stage, wanted: &Stage) -> Stage {
         after.canary = None;
     }
     let Served { deployment, canary, variables } =
-        before.changed(after, turnpike_rollouts::rolls_out(wanted));
+        before.changed(after, wanted.tags.contains_key(ROLLOUT_TAG));
     Stage { deployment, canary, variables, ..wanted.clone() }
 }
 

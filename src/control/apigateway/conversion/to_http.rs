@@ -15,7 +15,7 @@ use turnpike_model::id::{IntegrationId, ModelId};
 use turnpike_model::rest::{
     self, ApiKeySource, AuthorizerType, EndpointType, IntegrationType, Method,
 };
-use turnpike_model::tags::{CORS_TAG, Tagged};
+use turnpike_model::tags::{CORS_TAG};
 
 /// What a finding ends in if REST's features would keep the thing.
 const KEPT_BY_FLAG: &str = "(use --rest-features to keep it)";
@@ -230,7 +230,7 @@ fn settings(source: &rest::Snapshot, findings: &mut Findings) -> Api {
         disable_execute_api_endpoint: api.disable_execute_api_endpoint,
         ip_address_type: api.endpoint.ip_address_type,
         tags: api.tags.clone(),
-        cors: api.tag(CORS_TAG).map(|origins| Cors::for_origins(origins.split_whitespace())),
+        cors: api.tags.get(CORS_TAG).map(|origins| Cors::for_origins(origins.split_whitespace())),
         ..apis::new(Protocol::Http, api.name.clone(), api.created)
     }
 }

@@ -50,7 +50,7 @@ pub(super) fn convert(source: &http::Snapshot, findings: &mut Findings) -> Snaps
         }
     }
     findings.lost_if(API, &[(source.api.cors.is_some(), "the CORS configuration")]);
-    if is_transparent(&source.api) {
+    if is_transparent(&source.api.tags) {
         findings
             .lost(API, "transparency, with its limits, default key sources and backend credential");
     }

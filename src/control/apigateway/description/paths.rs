@@ -33,7 +33,7 @@ pub(super) fn describe(
     let validators: HashSet<&str> = validators.map(|validator| validator.id.as_str()).collect();
     let gateway_paths: HashSet<&str> = source.view.resources.iter().map(|it| &*it.path).collect();
     let (mut paths, mut ids) = (Map::new(), HashSet::new());
-    let costs = Costs::of(&source.view.api);
+    let costs = Costs::of(&source.view.api.tags);
     for (path, method, imported) in methods(source) {
         let key = operation_key(method.verb);
         let is_free = |original: &&str| {

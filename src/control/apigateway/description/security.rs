@@ -86,7 +86,7 @@ impl<'a> Security<'a> {
             && !(self.source.has_token_holders && has_token);
         if method.api_key_required && reads_header {
             let has_authorization = method.authorization_type != AuthorizationType::None;
-            let source = KeySources::of(&self.source.view.api, self.source.v2.is_some())
+            let source = KeySources::of(&self.source.view.api.tags, self.source.v2.is_some())
                 .map(|it| it.preferred(has_authorization));
             required.insert(self.key_from(source.unwrap_or(KeySource::Header)), json!([]));
         }

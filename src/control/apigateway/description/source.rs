@@ -13,7 +13,6 @@ use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::rest::{
     self, DocumentationPart, DocumentationVersion, Location, USAGE_IDENTIFIER_TAG, Verb,
 };
-use turnpike_model::tags::Tagged;
 
 /// The input of a description.
 pub(super) struct Source {
@@ -110,7 +109,7 @@ impl Picked {
                 annotations: documents.pick(&keys::api_deployed_annotations(api, &id)),
                 latest: None,
                 version: None,
-                has_token_holders: stage.tag(USAGE_IDENTIFIER_TAG).is_some(),
+                has_token_holders: stage.tags.contains_key(USAGE_IDENTIFIER_TAG),
             });
         }
         if !documents.exists(&keys::rest_api(api)) {
@@ -127,7 +126,7 @@ impl Picked {
             annotations: documents.pick(&keys::deployed_annotations(api, &id)),
             latest: documents.pick(&keys::annotations(api)),
             version: version.and_then(|it| documents.pick(&keys::documentation_version(api, it))),
-            has_token_holders: stage.tag(USAGE_IDENTIFIER_TAG).is_some(),
+            has_token_holders: stage.tags.contains_key(USAGE_IDENTIFIER_TAG),
         })
     }
 

@@ -6,12 +6,11 @@ use super::Flaw;
 use turnpike_catalog::{Catalog, Error, keys};
 use turnpike_model::cost::{Costs, cost_tags};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
-use turnpike_model::rest::Measure;
-use turnpike_model::tags::Tagged;
+use turnpike_model::rest::{Measure, Strings};
 
 /// Whether an API's deployments need a search. Most APIs have no costs.
-pub(super) fn has_costs(api: &impl Tagged) -> bool {
-    cost_tags(api).next().is_some()
+pub(super) fn has_costs(tags: &Strings) -> bool {
+    cost_tags(tags).next().is_some()
 }
 
 /// The cost tags in a deployment that name none of its routes with a key.
@@ -32,7 +31,7 @@ pub(super) fn unmatched(
         let methods = resource.methods.iter().filter(|method| method.api_key_required);
         methods.map(|method| (method.verb, resource.path.as_str()))
     });
-    Ok(Costs::of(&snapshot.api).unmatched(keyed).into_iter().collect())
+    Ok(Costs::of(&snapshot.api.tags).unmatched(keyed).into_iter().collect())
 }
 
 /// The flaws of a stage whose API has costs, given its [`unmatched`] tags.

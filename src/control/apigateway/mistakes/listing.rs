@@ -10,8 +10,8 @@ use turnpike_catalog::{Catalog, Document, Error, Key, Prefix, keys};
 use turnpike_control::wire::{self, Answer};
 use turnpike_model::annotations::Annotations;
 use turnpike_model::id::{ApiId, StageName};
-use turnpike_model::rest::Served;
-use turnpike_model::tags::{self, TagHolder, Tagged};
+use turnpike_model::rest::{Served, Strings};
+use turnpike_model::tags::{self, TagHolder};
 
 /// Maximum number of mistakes in a response.
 const MAX_LISTED: usize = 200;
@@ -134,7 +134,7 @@ impl<'a> Search<'a> {
         for plan in self.list(&keys::usage_plans())? {
             let resource =
                 Searched::new(format!("usage plan {} ({})", plan.name, plan.id), plan.id.as_str());
-            self.tags(&resource, TagHolder::UsagePlan, &plan);
+            self.tags(&resource, TagHolder::UsagePlan, &plan.tags);
         }
         for portal in self.list(&keys::portals())? {
             let resource = Searched::new(format!("portal {}", portal.id), portal.id.as_str());
@@ -145,7 +145,7 @@ impl<'a> Search<'a> {
                 format!("portal product {} ({})", product.name, product.id),
                 product.id.as_str(),
             );
-            self.tags(&resource, TagHolder::Product, &product);
+            self.tags(&resource, TagHolder::Product, &product.tags);
         }
         for group in self.list(&keys::target_groups())? {
             let Some(tags) = self.catalog.get(&keys::balancer_tags(&group.arn))? else { continue };
@@ -163,28 +163,28 @@ impl<'a> Search<'a> {
     fn search_apis(&mut self) -> Result<(), Error> {
         for api in self.list(&keys::rest_apis())? {
             let resource = Searched::api(&api.name, &api.id);
-            self.tags(&resource, TagHolder::RestApi, &api);
+            self.tags(&resource, TagHolder::RestApi, &api.tags);
             self.document(&resource, &keys::annotations(&api.id))?;
             for stage in self.list(&keys::stages(&api.id))? {
                 let resource = resource.stage(&stage.name);
-                self.tags(&resource, TagHolder::RestStage, &stage);
+                self.tags(&resource, TagHolder::RestStage, &stage.tags);
                 self.add(&resource, stages::of_rest_throttles(&stage));
                 self.backends(&resource, &api.id, &stage.served())?;
-                if costs::has_costs(&api) {
+                if costs::has_costs(&api.tags) {
                     self.costs(&resource, (&api.id, &stage.name), &stage.served())?;
                 }
             }
         }
         for api in self.list(&keys::apis())? {
             let resource = Searched::api(&api.name, &api.id);
-            self.tags(&resource, TagHolder::api(api.protocol), &api);
+            self.tags(&resource, TagHolder::api(api.protocol), &api.tags);
             self.document(&resource, &keys::api_annotations(&api.id))?;
             for stage in self.list(&keys::api_stages(&api.id))? {
                 let resource = resource.stage(&stage.name);
-                self.tags(&resource, TagHolder::stage(api.protocol), &stage);
+                self.tags(&resource, TagHolder::stage(api.protocol), &stage.tags);
                 self.add(&resource, stages::of_v2_throttles(&stage));
                 self.backends(&resource, &api.id, &stage.served())?;
-                if costs::has_costs(&api) {
+                if costs::has_costs(&api.tags) {
                     self.costs(&resource, (&api.id, &stage.name), &stage.served())?;
                 }
             }
@@ -201,8 +201,7 @@ impl<'a> Search<'a> {
         self.found.extend(flaws.into_iter().map(|flaw| resource.with(flaw)));
     }
 
-    fn tags(&mut self, resource: &Searched, holder: TagHolder, of: &impl Tagged) {
-        let stored = of.tags();
+    fn tags(&mut self, resource: &Searched, holder: TagHolder, stored: &Strings) {
         let stack = stored.get(STACK_TAG).map(String::as_str);
         let in_groups = |name| {
             let groups = stack.into_iter().chain(resource.api.as_ref().map(ApiId::as_str));

@@ -9,7 +9,7 @@ use turnpike_model::balancer::name_in_host;
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
 use turnpike_model::rest::{MethodSetting, Served, Strings};
 use turnpike_model::spelling::likely;
-use turnpike_model::tags::{self, TagHolder, Tagged};
+use turnpike_model::tags::{self, TagHolder};
 use turnpike_model::{http, rest};
 
 const VARIABLE: &str = "${stageVariables.";
@@ -27,12 +27,12 @@ pub(crate) fn warn_of_stage(control: &Control, api: &ApiId, name: &StageName) {
     let find = || {
         let (served, mut flaws) = match catalog.get(&keys::stage(api, name))? {
             Some(Stored { value: stage, .. }) => {
-                warn_of_rollout_tag(control, &stage);
+                warn_of_rollout_tag(control, &stage.tags);
                 (stage.served(), of_rest_throttles(&stage))
             }
             None => match catalog.get(&keys::api_stage(api, name))? {
                 Some(Stored { value: stage, .. }) => {
-                    warn_of_rollout_tag(control, &stage);
+                    warn_of_rollout_tag(control, &stage.tags);
                     (stage.served(), of_v2_throttles(&stage))
                 }
                 None => return Ok(Vec::new()),
@@ -48,9 +48,9 @@ pub(crate) fn warn_of_stage(control: &Control, api: &ApiId, name: &StageName) {
 
 /// Repeats the warning about a tag that was meant to start rollouts, because without that tag, a
 /// deployment gets all requests at once.
-fn warn_of_rollout_tag(control: &Control, stage: &impl Tagged) {
+fn warn_of_rollout_tag(control: &Control, stage_tags: &rest::Strings) {
     // Every type of stage can have the tag.
-    for mistake in tags::mistakes(TagHolder::RestStage, stage.tags()) {
+    for mistake in tags::mistakes(TagHolder::RestStage, stage_tags) {
         if [&mistake.key, &mistake.remedy]
             .iter()
             .any(|it| it.contains(&rest::ROLLOUT_TAG[tags::PREFIX.len()..]))

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::rest::{Measure, Throttle, UsagePlan, Verb};
-use turnpike_model::tags::{AVAILABILITY_TAG, PREFER_SERVING, Tagged};
+use turnpike_model::tags::{AVAILABILITY_TAG, PREFER_SERVING};
 use turnpike_observe::plan_metrics::PlanMetrics;
 
 /// A plan's limits, shared by all of its keys that are in use.
@@ -47,7 +47,7 @@ impl Limits {
 
     /// Whether requests are served without a token while the cluster can't agree on leases.
     pub(crate) fn prefers_serving(&self) -> bool {
-        self.plan.tag(AVAILABILITY_TAG) == Some(PREFER_SERVING)
+        self.plan.tags.get(AVAILABILITY_TAG).is_some_and(|it| it == PREFER_SERVING)
     }
 }
 

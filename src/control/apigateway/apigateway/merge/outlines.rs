@@ -14,7 +14,7 @@ use crate::retention::{
 use turnpike_control::wire::Error;
 use turnpike_model::annotations::Annotations;
 use turnpike_model::rest::{ApiKeySource, GatewayResponse, Location, Method};
-use turnpike_model::tags::{CORS_TAG, Tagged};
+use turnpike_model::tags::{CORS_TAG};
 
 /// The kind of a resource that has neither methods nor children.
 const PATH: &str = "path";
@@ -25,7 +25,7 @@ pub(super) fn current(before: &Before) -> Outline {
     let settings = json!({
         "api_key_source": Some(api.api_key_source).filter(|it| *it != ApiKeySource::Header),
         "binary_media_types": api.binary_media_types,
-        "cors": api.tag(CORS_TAG),
+        "cors": api.tags.get(CORS_TAG),
         "description": api.description,
         "minimum_compression_size": api.minimum_compression_size,
         "policy": api.policy,

@@ -27,7 +27,7 @@ use turnpike_model::rest::{
     ApiKeySource, AuthorizationType, EndpointType, Method, Snapshot, SnapshotResource, Strings,
     Verb,
 };
-use turnpike_model::tags::{CORS_TAG, Tagged};
+use turnpike_model::tags::{CORS_TAG};
 use turnpike_model::transparent::Transparency;
 
 /// The selection expression of APIs that take callers' API keys from the authorizer's answer.
@@ -98,7 +98,7 @@ impl Deployed {
     ) -> Self {
         let (mut router, mut all) = (Router::default(), Vec::new());
         let tls = Kinds::new(upstream, identity);
-        let costs = Costs::of(&snapshot.api);
+        let costs = Costs::of(&snapshot.api.tags);
         let mut shared = Shared { models: Models::default(), tls, authorizers, costs, size: 0 };
         for resource in &snapshot.resources {
             for method in &resource.methods {
@@ -121,7 +121,7 @@ impl Deployed {
             resource_policy: CompiledPolicy::compile(&snapshot.api),
             variables: variables.clone(),
             key_source: snapshot.api.api_key_source,
-            key_sources: KeySources::of(&snapshot.api, false),
+            key_sources: KeySources::of(&snapshot.api.tags, false),
             has_keyed_methods: all.iter().any(|method| method.api_key_required),
             has_token_holders: snapshot
                 .resources
@@ -132,7 +132,7 @@ impl Deployed {
             binary: BinaryTypes::new(&snapshot.api.binary_media_types),
             minimum_compression: snapshot.api.minimum_compression_size,
             gateway_responses: GatewayResponses::new(&snapshot.gateway_responses, variables),
-            cors: snapshot.api.tag(CORS_TAG).and_then(|origins| {
+            cors: snapshot.api.tags.get(CORS_TAG).and_then(|origins| {
                 CompiledCors::new(&http::Cors::for_origins(origins.split_whitespace()))
             }),
             open_preflights: OpenPreflights::of_methods(snapshot),
@@ -212,7 +212,7 @@ impl Deployed {
                 _ => ApiKeySource::Header,
             },
             key_sources: KeySources::of(
-                &snapshot.api,
+                &snapshot.api.tags,
                 snapshot.api.protocol == http::Protocol::Http,
             ),
             has_keyed_methods: snapshot.routes.iter().any(|it| it.route.api_key_required),

@@ -478,7 +478,7 @@ fn compile_routes(
     let cache =
         |authorizer: &CompiledAuthorizer| carried_over.permission_cache(deployment, authorizer);
     let authorizers = authorizer::of_http_api(snapshot, variables, cache);
-    let costs = Costs::of(&snapshot.api);
+    let costs = Costs::of(&snapshot.api.tags);
     let mut shared = Shared { models: Models::default(), tls, authorizers, costs, size: 0 };
     let staged = |route: &http::Route, authorizer: Option<&CompiledAuthorizer>| StageSettings {
         cache: carried_over.route_cache((api, stage), inputs, &route.key, authorizer),

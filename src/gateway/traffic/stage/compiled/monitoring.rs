@@ -7,7 +7,6 @@ use turnpike_model::id::ApiId;
 use turnpike_model::logs::socket_execution_group;
 use turnpike_model::rest::{self, MethodSetting};
 use turnpike_model::sampling::TRACING_TAG;
-use turnpike_model::tags::Tagged;
 use turnpike_observe::log_event::Destination;
 
 /// How much of a request is written to the execution log's group.
@@ -81,7 +80,7 @@ impl Monitoring {
             stage.route_settings.values().map(Logging::of_route).fold(unrouted, Logging::max);
         let group =
             || Destination::new(socket_execution_group(api.as_str(), stage.name.as_str()), None);
-        let samples = stage.tag(TRACING_TAG.0) == Some(TRACING_TAG.1);
+        let samples = stage.tags.get(TRACING_TAG.0).is_some_and(|it| it == TRACING_TAG.1);
         Self { group: (most > Logging::Off).then(group), most, unrouted, samples }
     }
 }

@@ -5,7 +5,7 @@ use std::collections::{HashMap, HashSet};
 
 use turnpike_model::http::{self, RouteKey};
 use turnpike_model::rest::{self, IntegrationType, Verb};
-use turnpike_model::tags::{PREFLIGHTS_OPEN, PREFLIGHTS_TAG, Tagged};
+use turnpike_model::tags::{PREFLIGHTS_OPEN, PREFLIGHTS_TAG};
 
 /// The methods of an API with the tag `turnpike:preflights=open` that may get a preflight request
 /// without a key, by path and verb.
@@ -13,7 +13,7 @@ pub(crate) struct OpenPreflights(HashSet<(String, Verb)>);
 
 impl OpenPreflights {
     pub(super) fn of_methods(snapshot: &rest::Snapshot) -> Option<Self> {
-        snapshot.api.tag(PREFLIGHTS_TAG).filter(|value| *value == PREFLIGHTS_OPEN)?;
+        snapshot.api.tags.get(PREFLIGHTS_TAG).filter(|value| *value == PREFLIGHTS_OPEN)?;
         let mut open = HashSet::new();
         for resource in &snapshot.resources {
             for method in &resource.methods {
@@ -27,7 +27,7 @@ impl OpenPreflights {
     }
 
     pub(super) fn of_routes(snapshot: &http::Snapshot) -> Option<Self> {
-        snapshot.api.tag(PREFLIGHTS_TAG).filter(|value| *value == PREFLIGHTS_OPEN)?;
+        snapshot.api.tags.get(PREFLIGHTS_TAG).filter(|value| *value == PREFLIGHTS_OPEN)?;
         let integrations = snapshot.integrations.iter().map(|found| &found.integration);
         let integrations: HashMap<_, _> = integrations.map(|it| (&it.id, it)).collect();
         let open = snapshot.routes.iter().filter_map(|found| {

@@ -38,7 +38,7 @@ impl HttpApi {
         shared: &mut Shared<'_>,
         mut staged: impl FnMut(&Route, Option<&CompiledAuthorizer>) -> StageSettings,
     ) -> (Self, Guards) {
-        let mut api = Self { transparency: Transparency::of(&snapshot.api), ..Self::default() };
+        let mut api = Self { transparency: Transparency::of(&snapshot.api.tags), ..Self::default() };
         let mut all = Vec::new();
         let integrations = snapshot.integrations.iter().map(|known| &known.integration);
         let targets: HashMap<_, _> = integrations
@@ -204,7 +204,7 @@ fn integration(
     let mut compiled = CompiledIntegration::of_http_route(&snapshot.api, target, variables, tls);
     if let CompiledIntegration::Http(http) = &mut compiled
         && http.proxy
-        && let Some((target, settings)) = target.zip(Transparency::of(&snapshot.api))
+        && let Some((target, settings)) = target.zip(Transparency::of(&snapshot.api.tags))
     {
         transparent::adapt(http, &target.integration, key, &settings, variables, tls);
     }
