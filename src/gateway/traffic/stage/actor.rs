@@ -3,10 +3,9 @@
 use std::sync::Arc;
 
 use actix::{
-    Actor, ActorContext, ActorFutureExt, AsyncContext, Context, Handler, Message, MessageResult,
+    Actor, ActorContext, ActorFutureExt, AsyncContext, Context, Handler, Message,
     WrapFuture,
 };
-use serde::Serialize;
 
 use super::api_tags::ApiTags;
 use super::backend_credential;
@@ -22,36 +21,20 @@ use turnpike_http::client::{Identity, Upstream};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
 use turnpike_model::rest::Flushes;
 
-/// A compiled stage, the commit that it was compiled from, and the size of its snapshots in bytes.
-type Compiled = (CompiledStage, u64, usize);
+/// A compiled stage, and the size of its snapshots in bytes.
+type Compiled = (CompiledStage, usize);
 
 /// Compiles a stage, and stores it where the [`Directory`](super::Directory) finds it.
 pub(super) struct StageActor {
+    api: ApiId,
+    stage: StageName,
     catalog: Catalog,
     slot: Slot,
     upstream: Upstream,
     web_acls: WebAcls,
     carried_over: CarriedOver,
-    observed: Observed,
     /// The share of the served stage in the catalog's budget.
     charge: Option<Charge>,
-}
-
-/// The state of a stage actor.
-#[derive(Clone, Debug, Serialize)]
-pub struct Observed {
-    /// The API.
-    pub api: ApiId,
-    /// The stage.
-    pub stage: StageName,
-    /// The deployment that is served.
-    pub deployment: Option<String>,
-    /// The commit that the served stage was compiled from.
-    pub index: u64,
-    /// Number of compilations so far.
-    pub compilations: u64,
-    /// Why the last compilation failed, if it did. The stage is served as it was before.
-    pub failure: Option<String>,
 }
 
 /// Compiles the stage as the catalog has it now.
@@ -69,11 +52,6 @@ pub(super) struct Flush;
 #[rtype(result = "()")]
 pub(super) struct Close;
 
-/// Asks for the actor's state.
-#[derive(Message)]
-#[rtype(result = "Observed")]
-pub(super) struct Observe;
-
 impl StageActor {
     pub(super) fn new(
         catalog: Catalog,
@@ -85,21 +63,19 @@ impl StageActor {
         web_acls: WebAcls,
     ) -> Self {
         let carried_over = CarriedOver::new(throttles, &api, &stage);
-        let observed =
-            Observed { api, stage, deployment: None, index: 0, compilations: 0, failure: None };
-        Self { catalog, slot, upstream, web_acls, carried_over, observed, charge: None }
+        Self { api, stage, catalog, slot, upstream, web_acls, carried_over, charge: None }
     }
 
     /// Compiles the stage of an API of either version. None if the stage was deleted meanwhile, or
     /// has no deployment.
     fn compile(&mut self) -> Result<Option<Compiled>, turnpike_catalog::Error> {
         self.carried_over.begin();
-        let key = keys::api_stage(&self.observed.api, &self.observed.stage);
+        let key = keys::api_stage(&self.api, &self.stage);
         let mut compiled = match self.catalog.read(|documents| documents.exists(&key)) {
             true => self.compile_routes()?,
             false => self.compile_methods()?,
         };
-        if let Some((stage, ..)) = &mut compiled {
+        if let Some((stage, _)) = &mut compiled {
             stage.api_tags = ApiTags::read(&self.catalog, &stage.api)?;
             stage.stream_lifetime = stage.stream_lifetime.or(stage.api_tags.stream_lifetime);
             if stage.needs_backend_credential() {
@@ -111,9 +87,9 @@ impl StageActor {
 
     /// Reads stage and deployments of an HTTP or a WebSocket API, as of one commit.
     fn compile_routes(&mut self) -> Result<Option<Compiled>, turnpike_catalog::Error> {
-        let api = &self.observed.api;
+        let api = &self.api;
         let found = self.catalog.read(|documents| {
-            let Some(stage) = documents.get(&keys::api_stage(api, &self.observed.stage))? else {
+            let Some(stage) = documents.get(&keys::api_stage(api, &self.stage))? else {
                 return Ok(None);
             };
             let stage = stage.value;
@@ -125,9 +101,9 @@ impl StageActor {
             let certificate =
                 stage.client_certificate_id.as_deref().and_then(|id| documents.client_identity(id));
             let flushes = flushes(documents, api, &stage.name)?;
-            Ok(Some((documents.index(), stage, base, canary, certificate, flushes)))
+            Ok(Some((stage, base, canary, certificate, flushes)))
         })?;
-        let Some((index, stage, Some((deployment, base)), canary, certificate, flushes)) = found
+        let Some((stage, Some((deployment, base)), canary, certificate, flushes)) = found
         else {
             return Ok(None);
         };
@@ -142,16 +118,16 @@ impl StageActor {
             certificate: certificate.as_ref().map(EncodedIdentity::revisions),
         };
         let compiled = CompiledStage::of_routes(&sources, &deployment, &mut self.carried_over)?;
-        Ok(Some((compiled, index, sources.size())))
+        Ok(Some((compiled, sources.size())))
     }
 
     /// Reads stage and deployments of a REST API, as of one commit.
     fn compile_methods(&mut self) -> Result<Option<Compiled>, turnpike_catalog::Error> {
-        let api = &self.observed.api;
+        let api = &self.api;
         // Only bytes are copied under the catalog's lock. Parsing a deployment takes long, and
         // comes afterwards.
         let found = self.catalog.read(|documents| {
-            let Some(stage) = documents.get(&keys::stage(api, &self.observed.stage))? else {
+            let Some(stage) = documents.get(&keys::stage(api, &self.stage))? else {
                 return Ok(None);
             };
             let stage = stage.value;
@@ -161,9 +137,9 @@ impl StageActor {
             let certificate =
                 stage.client_certificate_id.as_deref().and_then(|id| documents.client_identity(id));
             let flushes = flushes(documents, api, &stage.name)?;
-            Ok(Some((documents.index(), stage, base, canary, certificate, flushes)))
+            Ok(Some((stage, base, canary, certificate, flushes)))
         })?;
-        let Some((index, stage, Some(base), canary, certificate, flushes)) = found else {
+        let Some((stage, Some(base), canary, certificate, flushes)) = found else {
             return Ok(None);
         };
         self.carried_over.prepare(cache::gigabytes(&stage), flushes);
@@ -176,7 +152,7 @@ impl StageActor {
             identity: self.identity(certificate.as_ref())?,
             certificate: certificate.as_ref().map(EncodedIdentity::revisions),
         };
-        Ok(Some((CompiledStage::new(&sources, &mut self.carried_over)?, index, sources.size())))
+        Ok(Some((CompiledStage::new(&sources, &mut self.carried_over)?, sources.size())))
     }
 
     /// The client certificate that backends get from this stage.
@@ -188,7 +164,7 @@ impl StageActor {
         let identity =
             picked.open(&self.catalog)?.and_then(|it| Identity::read(&it.chain, &it.key));
         if identity.is_none() {
-            let (api, stage) = (&self.observed.api, &self.observed.stage);
+            let (api, stage) = (&self.api, &self.stage);
             tracing::error!(
                 %api,
                 %stage,
@@ -220,16 +196,12 @@ impl Handler<Compile> for StageActor {
 
     fn handle(&mut self, _: Compile, context: &mut Self::Context) {
         match self.compile() {
-            Ok(Some((mut compiled, index, size))) => {
+            Ok(Some((mut compiled, size))) => {
                 let canary =
                     compiled.canary.as_ref().map_or(0, |_| compiled.deployed(Side::Canary).size);
                 let methods = compiled.base.size + canary;
                 self.charge = Some(self.catalog.charge(stage_memory(methods, size)));
                 compiled.web_acl = self.web_acls.of_stage(&compiled.api, &compiled.name);
-                self.observed.deployment = Some(compiled.base.deployment.to_string());
-                self.observed.index = index;
-                self.observed.compilations += 1;
-                self.observed.failure = None;
                 self.slot.store(Some(Arc::new(compiled)));
             }
             Ok(None) => {
@@ -237,12 +209,11 @@ impl Handler<Compile> for StageActor {
                 self.charge = None;
             }
             Err(error) => {
-                let (api, stage) = (&self.observed.api, &self.observed.stage);
+                let (api, stage) = (&self.api, &self.stage);
                 tracing::error!(
                     %api, %stage, %error,
                     "failed to compile a stage; its previous configuration stays in use"
                 );
-                self.observed.failure = Some(error.to_string());
                 return;
             }
         }
@@ -258,7 +229,7 @@ impl Handler<Flush> for StageActor {
     type Result = ();
 
     fn handle(&mut self, _: Flush, _: &mut Self::Context) {
-        let (api, stage) = (&self.observed.api, &self.observed.stage);
+        let (api, stage) = (&self.api, &self.stage);
         match self.catalog.read(|documents| flushes(documents, api, stage)) {
             Ok(flushes) => self.carried_over.flush(flushes),
             Err(error) => tracing::error!(%api, %stage, %error, "failed to read a cache flush"),
@@ -273,13 +244,5 @@ impl Handler<Close> for StageActor {
         self.slot.store(None);
         self.charge = None;
         context.stop();
-    }
-}
-
-impl Handler<Observe> for StageActor {
-    type Result = MessageResult<Observe>;
-
-    fn handle(&mut self, _: Observe, _: &mut Self::Context) -> Self::Result {
-        MessageResult(self.observed.clone())
     }
 }

@@ -33,7 +33,6 @@ pub(crate) mod tests;
 
 use std::collections::HashMap;
 
-pub use actor::Observed;
 pub use bucket::Bucket;
 pub(crate) use cache::CostStatement;
 pub use cache::{CachePolicy, CachedResponse, MAX_CACHED_BODY, Variant};

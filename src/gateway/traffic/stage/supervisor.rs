@@ -13,7 +13,7 @@ use futures_util::stream;
 use tokio::sync::watch;
 use turnpike_cluster::{Changed, WatchError};
 
-use super::actor::{Close, Compile, Flush, Observe, Observed, StageActor};
+use super::actor::{Close, Compile, Flush, StageActor};
 use super::api_tags::ApiTags;
 use super::backend_credential;
 use super::directory::Directory;
@@ -146,15 +146,6 @@ impl StageSupervisor {
             self.load_names();
         }
         self.report(changed.index);
-    }
-
-    /// The state of every stage actor.
-    pub async fn observe(&self) -> Vec<Observed> {
-        let mut all = Vec::new();
-        for actor in self.actors.values() {
-            all.extend(actor.send(Observe).await);
-        }
-        all
     }
 
     /// Brings all stages up to date. Returns the commit that was read.
