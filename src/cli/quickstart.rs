@@ -274,7 +274,7 @@ async fn serve(arguments: Arguments) -> anyhow::Result<()> {
         options.issuer = Some(std::sync::Arc::new(issuer));
     }
     let functions = config.functions.as_ref().filter(|_| has_hosts).map(|it| it.directory.clone());
-    let node = Node::start_with(config, options).await?;
+    let node = Node::start(config, options).await?;
     if let Some(functions) = functions {
         trust::for_functions(&arguments.data, &functions)
             .context("can't write the certificate authorities for functions")?;

@@ -151,7 +151,7 @@ impl DataPlane {
 
     /// Limits new WebSocket connections.
     pub(super) fn connection_limiter(&self, config: &Config) -> ConnectionLimiter {
-        ConnectionLimiter::with_throttles(&config.connections, &self.throttles)
+        ConnectionLimiter::new(&config.connections, &self.throttles)
     }
 
     /// Serves `@connections` calls.

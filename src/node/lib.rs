@@ -173,14 +173,9 @@ pub enum Error {
 }
 
 impl Node {
-    /// Starts a node with the default [`Options`].
-    pub async fn start(config: Config) -> Result<Self, Error> {
-        Self::start_with(config, Options::default()).await
-    }
-
     /// Starts a node. Runs in an actix system, and returns when the node serves. Ports come first:
     /// one that is taken is found before anything is made.
-    pub fn start_with(
+    pub fn start(
         config: Config,
         options: Options,
     ) -> LocalBoxFuture<'static, Result<Self, Error>> {

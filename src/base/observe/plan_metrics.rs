@@ -111,11 +111,6 @@ pub struct CutOff {
 }
 
 impl CutOff {
-    /// Whether the plan was cut off at the last call of [`CutOff::set`].
-    pub fn is_set(&self) -> bool {
-        self.is_counted
-    }
-
     /// Notes whether the plan is cut off now.
     pub fn set(&mut self, is_cut_off: bool) {
         match (self.is_counted, is_cut_off) {

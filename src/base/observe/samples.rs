@@ -127,11 +127,3 @@ pub fn take_lists() -> Vec<List> {
     }
     all.into_values().collect()
 }
-
-/// Like [`take_lists`], with the source in each sample.
-pub fn take() -> Vec<Vec<Sample>> {
-    let samples = |(source, all): List| {
-        all.into_iter().map(|values| Sample { source: Arc::clone(&source), values }).collect()
-    };
-    take_lists().into_iter().map(samples).collect()
-}

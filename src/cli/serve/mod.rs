@@ -75,7 +75,7 @@ pub(super) fn run(
         if let Some(url) = config.aws_endpoint.clone() {
             tokio::spawn(super::emulator::check(url));
         }
-        let node = Node::start_with(config, options).await?;
+        let node = Node::start(config, options).await?;
         if node.root.made {
             tracing::info!(
                 access_key_id = node.root.credentials.access_key_id,

@@ -70,13 +70,6 @@ pub struct QueryPair {
 #[serde(try_from = "String", into = "String")]
 pub struct Cidr(String, IpNet);
 
-impl Cidr {
-    /// The block as it was written.
-    pub fn as_str(&self) -> &str {
-        &self.0
-    }
-}
-
 impl TryFrom<String> for Cidr {
     type Error = &'static str;
 

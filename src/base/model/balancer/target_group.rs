@@ -261,11 +261,6 @@ impl Matcher {
     /// Maximum length of the text, in bytes.
     const MAX_LENGTH: usize = 256;
 
-    /// The set as it was written.
-    pub fn as_str(&self) -> &str {
-        &self.0
-    }
-
     /// Returns `true` if the set contains `status`.
     pub fn matches(&self, status: u16) -> bool {
         self.1.iter().any(|range| range.contains(&status))

@@ -40,13 +40,8 @@ pub(super) enum LimitExceeded {
 }
 
 impl ConnectionLimiter {
-    /// The limiter of a node that always counts its rate separately.
-    pub fn new(limits: &Limits) -> Self {
-        Self::with_throttles(limits, &Throttles::default())
-    }
-
     /// The limiter of a node whose rate has the scope of `throttles`.
-    pub fn with_throttles(limits: &Limits, throttles: &Throttles) -> Self {
+    pub fn new(limits: &Limits, throttles: &Throttles) -> Self {
         let bucket = |rate: u32| throttles.bucket("connects", rate.into(), rate.into());
         Self(Arc::new(Counts { rate: limits.connects_per_second.map(bucket), ..Counts::default() }))
     }
@@ -108,7 +103,7 @@ mod tests {
         let fourth = acquire().expect("a permit");
         drop((third, fourth));
         let rate = Limits { connects_per_second: Some(2), ..Limits::default() };
-        let slow = ConnectionLimiter::new(&rate);
+        let slow = ConnectionLimiter::new(&rate, &Throttles::default());
         let passed = [(); 3].map(|()| slow.admit().now_or_never().expect("no wait"));
         assert_eq!(passed, [Ok(()), Ok(()), Err(Shortage::Limit)]);
         let left = [&limiter.0.all, &limiter.0.pending].map(|count| count.load(Ordering::Relaxed));

@@ -93,11 +93,6 @@ impl<'a> Parameter<'a> {
         format!("{}.{}", self.location.as_str(), self.name)
     }
 
-    /// The description, in Markdown.
-    pub fn description(&self) -> &'a str {
-        self.definition["description"].as_str().unwrap_or(text(self.schema().get("description")))
-    }
-
     /// The way in which the value is typed. A parameter with `content` is sent as typed.
     pub fn shape(&self) -> Shape {
         match Schema::new(self.document, &self.definition["schema"]).kind() {

@@ -49,18 +49,10 @@ impl Execute {
     /// Runs `$connect` for a request to upgrade, whose connection gets this ID. `handshake` is the
     /// error if the request is no valid handshake. Returns a response if the connection is refused,
     /// or if the request is not for a WebSocket API.
-    pub async fn connect(
-        self: &Rc<Self>,
-        request: Request,
-        id: ConnectionId,
-        handshake: Result<(), Refusal>,
-    ) -> Result<Connected, Reply> {
-        self.connect_within(request, id, handshake, async { Ok(()) }).await
-    }
-
-    /// Like [`Self::connect`], with a limit on new connections. `rate` runs after the web ACL, so
-    /// that blocked callers cannot use up a rate that the whole cluster shares.
-    pub(crate) async fn connect_within(
+    ///
+    /// `rate` limits new connections. It runs after the web ACL, so that blocked callers cannot use up
+    /// a rate that the whole cluster shares.
+    pub(crate) async fn connect(
         self: &Rc<Self>,
         request: Request,
         id: ConnectionId,

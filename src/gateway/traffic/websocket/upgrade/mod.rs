@@ -100,7 +100,7 @@ impl Upgrader {
             }
             check_rate(&self.limiter).await
         };
-        let connected = self.context.execute.connect_within(request, id, handshake, rate).await?;
+        let connected = self.context.execute.connect(request, id, handshake, rate).await?;
         let (accept, holdings) = checked.expect("`connect` fails if the handshake did");
         Ok((connected, accept, holdings))
     }
