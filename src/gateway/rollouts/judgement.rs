@@ -36,7 +36,7 @@ pub(crate) struct Gathered {
     pub(crate) held: Duration,
     /// The figures of all nodes together.
     pub(crate) figures: Step,
-    /// The measurements of each route, from the nodes whose release reports them.
+    /// The measurements of each route.
     pub(crate) routes: ByRoute,
     /// The number of routes of the larger deployment.
     pub(crate) route_count: usize,

@@ -92,7 +92,7 @@ impl Target<'_> {
             region: self.control.home_of(self.call),
             root: ResourceId::random_root(),
         };
-        let command = self.command_parameters(TagHolder::RestApi).await?;
+        let command = self.command_parameters(TagHolder::RestApi)?;
         let (description, mut report) = self.read_document(&api.id, BTreeSet::new()).await?;
         let before = Before::nothing(api);
         let plan =
@@ -125,7 +125,7 @@ impl Target<'_> {
         })?;
         let models = models.into_iter().map(|model| model.value.name).collect();
         let (description, mut report) = self.read_document(api, models).await?;
-        let command = self.command_parameters(TagHolder::RestApi).await?;
+        let command = self.command_parameters(TagHolder::RestApi)?;
         let annotations = Previous::read(&self.control.catalog, keys::annotations(api))?;
         let before = self.read(|documents| {
             let found = self.find_api(documents, api)?;
@@ -211,11 +211,11 @@ impl Target<'_> {
     }
 
     /// The parameters of `turnpike import`, if it has made the call.
-    pub(crate) async fn command_parameters(
+    pub(crate) fn command_parameters(
         &self,
         holder: TagHolder,
     ) -> Result<Option<CommandParameters>, Error> {
-        CommandParameters::read(self.control, self.call, holder, self.is_dry_run()).await
+        CommandParameters::read(self.control, self.call, holder, self.is_dry_run())
     }
 
     /// Whether a parameter is `true`.

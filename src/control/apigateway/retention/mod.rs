@@ -54,7 +54,7 @@ impl CommandParameters {
     }
 
     /// Returns `None` for a call of AWS's tools.
-    pub(crate) async fn read(
+    pub(crate) fn read(
         control: &Control,
         call: &Call,
         holder: TagHolder,

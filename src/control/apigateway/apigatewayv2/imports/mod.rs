@@ -95,7 +95,7 @@ impl Target<'_> {
         unchanged: Option<Edit>,
     ) -> Result<Answer, Error> {
         let (v1, api) = (self.as_v1(), &before.api.id);
-        let command = v1.command_parameters(TagHolder::HttpApi).await?;
+        let command = v1.command_parameters(TagHolder::HttpApi)?;
         let (mut described, mut report) = self.read_document(before).await?;
         let mut after = self.make_parts(&before.api, &described, &mut report).await;
         ids::keep(before, &mut after);
