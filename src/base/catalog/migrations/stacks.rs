@@ -22,23 +22,6 @@ const OPENAPI_VALUE: &str = "x-amazon-apigateway-tag-value";
 /// The former names that users may have as labels of their own, each with the value that acts.
 const AMBIGUOUS: [(&str, &str); 2] = [("availability", PREFER_SERVING), ("tracing", "active")];
 
-/// The documents of a stack that may need a conversion.
-#[derive(PartialEq)]
-enum StackPart {
-    Resource,
-    Definition,
-}
-
-impl StackPart {
-    fn of(key: &str) -> Option<Self> {
-        match key.split('/').collect::<Vec<_>>()[..] {
-            ["stacks", _, "sealed", "resources", _] => Some(Self::Resource),
-            ["stacks", _, "sealed", "definitions", _] => Some(Self::Definition),
-            _ => None,
-        }
-    }
-}
-
 /// Converts an opened document of a stack. `key` may lack the document's own name.
 ///
 /// `definitions` returns the stack's current and previous definitions. It is called only for a
@@ -48,14 +31,18 @@ pub fn convert_stack_document<'a>(
     document: &mut Value,
     definitions: impl FnOnce() -> &'a [Value],
 ) {
-    if !is_convertible(key) {
-        return;
+    match key.split('/').collect::<Vec<_>>()[..] {
+        ["stacks", _, "sealed", "resources", _] => {
+            if instances(document).any(|instance| instance["secrets"].is_null()) {
+                let all = definitions();
+                assume_secrets(document, all.is_empty() || all.iter().any(may_have_secrets));
+            }
+            let kind = text(&document["kind"]).to_owned();
+            instances(document).for_each(|instance| convert_instance(&kind, instance));
+        }
+        ["stacks", _, "sealed", "definitions", _] => convert_definition(document),
+        _ => {}
     }
-    if instances(document).any(|instance| instance["secrets"].is_null()) {
-        let all = definitions();
-        assume_secrets(document, all.is_empty() || all.iter().any(may_have_secrets));
-    }
-    convert(key, document);
 }
 
 /// Rejects the evaluated properties of a stack's resource if they have a tag that no longer exists.
@@ -68,24 +55,6 @@ pub fn check_stack_tags(kind: &str, properties: &Value) -> Result<(), String> {
             Err(format!("The tag {key} is now named {name}. Use that name."))
         }
         Some((key, TagFate::Removed)) => Err(format!("The tag {key} no longer exists. Remove it.")),
-    }
-}
-
-/// Whether [`convert`] may change the opened content of the sealed document at this key.
-fn is_convertible(key: &str) -> bool {
-    StackPart::of(key).is_some()
-}
-
-/// Converts an opened document by itself. All properties without recorded secrets become secret.
-fn convert(key: &str, document: &mut Value) {
-    match StackPart::of(key) {
-        Some(StackPart::Resource) => {
-            assume_secrets(document, true);
-            let kind = text(&document["kind"]).to_owned();
-            instances(document).for_each(|instance| convert_instance(&kind, instance));
-        }
-        Some(StackPart::Definition) => convert_definition(document),
-        None => {}
     }
 }
 
@@ -310,9 +279,9 @@ mod tests {
 
     /// Converts a document, and checks that a second conversion changes nothing.
     fn converted(key: &str, mut document: Value) -> Value {
-        convert(key, &mut document);
+        convert_stack_document(key, &mut document, || &[]);
         let mut again = document.clone();
-        convert(key, &mut again);
+        convert_stack_document(key, &mut again, || &[]);
         assert_eq!(again, document);
         document
     }
@@ -333,9 +302,16 @@ mod tests {
 
     #[test]
     fn only_resources_and_definitions_are_convertible() {
-        assert!(is_convertible(RESOURCE) && is_convertible(DEFINITION));
-        for key in ["stacks/a/sealed/own/outputs", "stacks/a/changesets/resources", "apis/a"] {
-            assert!(!is_convertible(key), "{key}");
+        let properties = listed(&[("token-holders", "5")]);
+        let documents = [
+            (RESOURCE, resource(PLAN, &properties, None)),
+            (DEFINITION, definition(PLAN, &properties)),
+        ];
+        for (own_key, old) in documents {
+            assert_ne!(converted(own_key, old.clone()), old);
+            for key in ["stacks/a/sealed/own/outputs", "stacks/a/changesets/resources", "apis/a"] {
+                assert_eq!(converted(key, old.clone()), old, "{key}");
+            }
         }
     }
 
