@@ -175,10 +175,7 @@ pub enum Error {
 impl Node {
     /// Starts a node. Runs in an actix system, and returns when the node serves. Ports come first:
     /// one that is taken is found before anything is made.
-    pub fn start(
-        config: Config,
-        options: Options,
-    ) -> LocalBoxFuture<'static, Result<Self, Error>> {
+    pub fn start(config: Config, options: Options) -> LocalBoxFuture<'static, Result<Self, Error>> {
         Box::pin(Self::assemble(config, options))
     }
 

@@ -111,12 +111,6 @@ impl Body {
         }
     }
 
-    /// The same for a body that is handed on.
-    #[inline]
-    pub fn bounded(mut self, limit: u64) -> Result<Self, BodyError> {
-        self.bound(limit).map(|()| self)
-    }
-
     /// Takes the body, and leaves an empty one.
     #[inline]
     pub fn take(&mut self) -> Self {

@@ -12,7 +12,7 @@ use turnpike_control::Control;
 use turnpike_control::wire::{Answer, Error, Input, Members, Page, operations};
 use turnpike_model::id::{ApiId, ApiKeyId, StageName, UsagePlanId};
 use turnpike_model::rest::{ApiStage, Quota, TOKEN_HOLDERS_TAG, Throttle, UsagePlan};
-use turnpike_model::tags::{TagHolder};
+use turnpike_model::tags::TagHolder;
 
 /// AWS's message for a plan that there isn't.
 pub(super) const MISSING: &str = "Invalid Usage Plan ID specified";

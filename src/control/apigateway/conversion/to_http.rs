@@ -15,7 +15,7 @@ use turnpike_model::id::{IntegrationId, ModelId};
 use turnpike_model::rest::{
     self, ApiKeySource, AuthorizerType, EndpointType, IntegrationType, Method,
 };
-use turnpike_model::tags::{CORS_TAG};
+use turnpike_model::tags::CORS_TAG;
 
 /// What a finding ends in if REST's features would keep the thing.
 const KEPT_BY_FLAG: &str = "(use --rest-features to keep it)";

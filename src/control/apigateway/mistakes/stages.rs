@@ -48,7 +48,7 @@ pub(crate) fn warn_of_stage(control: &Control, api: &ApiId, name: &StageName) {
 
 /// Repeats the warning about a tag that was meant to start rollouts, because without that tag, a
 /// deployment gets all requests at once.
-fn warn_of_rollout_tag(control: &Control, stage_tags: &rest::Strings) {
+fn warn_of_rollout_tag(control: &Control, stage_tags: &Strings) {
     // Every type of stage can have the tag.
     for mistake in tags::mistakes(TagHolder::RestStage, stage_tags) {
         if [&mistake.key, &mistake.remedy]

@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use actix::{
-    Actor, ActorContext, ActorFutureExt, AsyncContext, Context, Handler, Message,
-    WrapFuture,
+    Actor, ActorContext, ActorFutureExt, AsyncContext, Context, Handler, Message, WrapFuture,
 };
 
 use super::api_tags::ApiTags;
@@ -103,8 +102,7 @@ impl StageActor {
             let flushes = flushes(documents, api, &stage.name)?;
             Ok(Some((stage, base, canary, certificate, flushes)))
         })?;
-        let Some((stage, Some((deployment, base)), canary, certificate, flushes)) = found
-        else {
+        let Some((stage, Some((deployment, base)), canary, certificate, flushes)) = found else {
             return Ok(None);
         };
         self.carried_over.prepare(stage.cache().map(|cache| cache.size), flushes);

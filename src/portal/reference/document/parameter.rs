@@ -5,7 +5,7 @@ use serde_json::Value;
 use crate::budget::PARAMETER_EXAMPLE_BYTES;
 use crate::example;
 use crate::schema::{Direction, Schema};
-use turnpike_model::json::{items, members, scalar, text, written};
+use turnpike_model::json::{items, members, scalar, written};
 
 /// Headers that belong to the HTTP client. A parameter must not redirect or reframe a request.
 const CLIENT_HEADERS: [&str; 7] =

@@ -248,12 +248,6 @@ impl Pool {
         members.apply_min_healthy();
         self.version.fetch_add(1, Release);
     }
-
-    /// Number of attempts in flight on this node.
-    #[inline]
-    pub fn in_flight(&self) -> u32 {
-        self.in_flight.get()
-    }
 }
 
 impl Members {

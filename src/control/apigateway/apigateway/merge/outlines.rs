@@ -14,7 +14,7 @@ use crate::retention::{
 use turnpike_control::wire::Error;
 use turnpike_model::annotations::Annotations;
 use turnpike_model::rest::{ApiKeySource, GatewayResponse, Location, Method};
-use turnpike_model::tags::{CORS_TAG};
+use turnpike_model::tags::CORS_TAG;
 
 /// The kind of a resource that has neither methods nor children.
 const PATH: &str = "path";

@@ -27,7 +27,7 @@ use turnpike_model::rest::{
     ApiKeySource, AuthorizationType, EndpointType, Method, Snapshot, SnapshotResource, Strings,
     Verb,
 };
-use turnpike_model::tags::{CORS_TAG};
+use turnpike_model::tags::CORS_TAG;
 use turnpike_model::transparent::Transparency;
 
 /// The selection expression of APIs that take callers' API keys from the authorizer's answer.

@@ -38,7 +38,8 @@ impl HttpApi {
         shared: &mut Shared<'_>,
         mut staged: impl FnMut(&Route, Option<&CompiledAuthorizer>) -> StageSettings,
     ) -> (Self, Guards) {
-        let mut api = Self { transparency: Transparency::of(&snapshot.api.tags), ..Self::default() };
+        let mut api =
+            Self { transparency: Transparency::of(&snapshot.api.tags), ..Self::default() };
         let mut all = Vec::new();
         let integrations = snapshot.integrations.iter().map(|known| &known.integration);
         let targets: HashMap<_, _> = integrations
