@@ -11,13 +11,14 @@ from types import SimpleNamespace
 
 import pytest
 
-from acl_rules import BLOCK, has, matching, protected_api, update
+from acl_rules import BLOCK, has, managed, matching, protected_api, update
 from certificates import Authority, self_signed
 from conftest import BINARY, eventually, fetch, free_port, nodes, refused, serve
 from functions import make, permit
 from http_apis import HttpApi, function, url
 from releases import PREVIOUS, needs_previous
 from signatures import signed
+from stacks import Stack, failing, ref, resource, rule, web_acl
 from streams import LINE, SLOW_LINES, TIMEOUT, streaming_backend
 from tls_clients import REGIONAL, ask, connected
 
@@ -316,6 +317,50 @@ def test_an_import_keeps_the_features_in_a_former_tag_of_the_previous_release(ba
         assert done.returncode == 0, done.stderr
         assert api.call("get_api")["Tags"]["turnpike:rest-features"] == "api-keys validation"
         assert api.ask("GET /a").status == 403
+
+
+def old_stack(backend, template, label, plan_tag, **api):
+    """An API that hides its backend's body, a web ACL that matches a managed label, and a plan."""
+    response = {"StatusCode": "200", "ResponseTemplates": {"application/json": template}}
+    integration = {"Type": "HTTP", "IntegrationHttpMethod": "GET", "Uri": f"http://{backend}/echo"}
+    key = f"awswaf:managed:aws:sql-database:SQLiExtendedPatterns_{label}"
+    group = rule("group", 0, **managed("SQLi")) | {"OverrideAction": {"Count": {}}}
+    del group["Action"]
+    return {
+        "Api": resource("ApiGateway::RestApi", Name="old", **api),
+        "Method": resource(
+            "ApiGateway::Method",
+            RestApiId=ref("Api"),
+            ResourceId=ref("Api.RootResourceId"),
+            HttpMethod="GET",
+            AuthorizationType="NONE",
+            MethodResponses=[{"StatusCode": "200"}],
+            Integration=integration | {"IntegrationResponses": [response]},
+        ),
+        "Acl": web_acl(group, rule("label", 1, LabelMatchStatement={"Scope": "LABEL", "Key": key})),
+        "Plan": resource("ApiGateway::UsagePlan", Tags=[{"Key": plan_tag, "Value": "on"}]),
+    }
+
+
+@needs_previous
+def test_the_rollback_of_a_corrected_stack_keeps_the_conversions(backend, tmp_path):
+    with start(tmp_path, PREVIOUS) as (node,):
+        version = [{"Key": TAG, "Value": "0.3"}]
+        old = old_stack(backend, "", "URIPath", "rate-limit-headers", Tags=version)
+        stack = Stack(node).create({"Resources": old})
+        restart(node, BINARY)
+        client, ids = node.client(), stack.ids()
+        new = old_stack(backend, "##", "UriPath", "turnpike:rate-limit-headers")
+        for resources, end in [
+            (new | {"Failure": failing(*new)}, "UPDATE_ROLLBACK_COMPLETE"),
+            (new, "UPDATE_COMPLETE"),
+        ]:
+            stack.update({"Resources": resources}, ends=end)
+            client.create_deployment(restApiId=ids["Api"], stageName="prod")
+            response = fetch(node.url(ids["Api"], "prod", "/"))
+            assert (response.status, response.body) == (200, b"")
+            tags = client.get_usage_plan(usagePlanId=ids["Plan"])["tags"]
+            assert tags["turnpike:rate-limit-headers"] == "on" and "rate-limit-headers" not in tags
 
 
 def test_former_tag_names_are_rejected(node):

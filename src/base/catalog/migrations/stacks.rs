@@ -5,7 +5,7 @@
 //! - A resource of 0.2.0 does not record its secrets, and gets assumed ones.
 //! - A resource records the tags that were last applied, and an update removes those that the new
 //!   template lacks. The record must therefore have the names that the resource itself now has.
-//! - A rollback applies the previous definition again, so its tags need the current names too.
+//! - A rollback applies the previous definition again, so its tags and labels need the current names too.
 //!   The template as it was written stays unchanged.
 //!
 //! [`check_stack_tags`] rejects the same tags in a new template, which is thus never converted.
@@ -15,6 +15,7 @@ use turnpike_model::json::{children, items, items_mut, members, scalar, text};
 use turnpike_model::tags::{PREFER_SERVING, TagHolder};
 
 use super::tags::{BEHAVIOR_TAG, successor};
+use super::web_acls;
 
 /// The member with the value of a tag in an OpenAPI document, where SAM puts an HTTP API's tags.
 const OPENAPI_VALUE: &str = "x-amazon-apigateway-tag-value";
@@ -140,6 +141,9 @@ fn convert_definition(definition: &mut Value) {
         return;
     };
     for resource in resources.values_mut() {
+        if text(&resource["Type"]).starts_with("AWS::WAFv2::") {
+            web_acls::respell(resource, &mut Vec::new());
+        }
         let kind = text(&resource["Type"]);
         let Some(mut tags) = StackTags::of(kind, &resource["Properties"]) else { continue };
         // The stack gives its own tags to every resource that has the property `Tags`.
