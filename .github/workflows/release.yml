@@ -12,7 +12,7 @@ jobs:
   packages:
     runs-on: ubuntu-24.04
     # The packages need the build machine's version of glibc, so they are built on Debian 12.
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     timeout-minutes: 120
     steps:
       - uses: actions/checkout@v4

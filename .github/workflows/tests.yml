@@ -21,11 +21,11 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v4
         with:
-          node-version: 20
+          node-version: 26
       - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
       # The tests need more disk space than a runner is promised.
       - run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet
-      - run: rustup toolchain install 1.95 --profile minimal --component clippy,rustfmt
+      - run: rustup toolchain install 1.100 --profile minimal --component clippy,rustfmt
       # The upgrade tests need the previous release's binary, which tests/run does not build.
       - run: grep -oE '^previous=[0-9a-f]+' tests/fetch-tools | sed 's/previous/PREVIOUS/' >>"$GITHUB_ENV"
       - uses: actions/cache@v4
@@ -38,7 +38,7 @@ jobs:
           sources=$RUNNER_TEMP/previous
           mkdir -p "$sources" "target/tools/releases/$PREVIOUS"
           git archive "$PREVIOUS" | tar -x -C "$sources"
-          (cd "$sources" && cargo +1.95 build --locked --no-default-features --bin turnpike)
+          (cd "$sources" && cargo +1.100 build --locked --no-default-features --bin turnpike)
           xz -1 -c "$sources/target/debug/turnpike" >"target/tools/releases/$PREVIOUS/turnpike.xz"
           rm -r "$sources"
         env:

@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use mio::net::{TcpListener, TcpStream};
 use mio::{Events, Interest, Poll, Token};
+use rustls::crypto::aws_lc_rs;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ServerConfig, ServerConnection, StreamOwned};
@@ -71,7 +72,9 @@ pub(crate) async fn run(options: Options) -> anyhow::Result<()> {
 fn serve(settings: &Settings) -> anyhow::Result<()> {
     let chain = vec![CertificateDer::from_pem_file(&settings.certificate)?];
     let key = PrivateKeyDer::from_pem_file(&settings.private_key)?;
-    let tls = Arc::new(ServerConfig::builder().with_no_client_auth().with_single_cert(chain, key)?);
+    let tls = ServerConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()));
+    let tls = tls.with_safe_default_protocol_versions()?.with_no_client_auth();
+    let tls = Arc::new(tls.with_single_cert(chain, key)?);
     let mut relay = Relay {
         poll: Poll::new()?,
         upstream: settings.upstream,

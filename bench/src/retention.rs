@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, ensure};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde_json::json;
 use turnpike_cloudwatch::{Found, Settings, Statistic, Store, Values, Window};
 use turnpike_observe::samples::{ABSENT, Measure, Source};

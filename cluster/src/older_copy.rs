@@ -67,6 +67,7 @@ fn has_forgotten((term, last): Progress, (leaders_term, acknowledged): Progress)
 }
 
 /// How far the stores reach, and the members that may lead.
+#[expect(clippy::result_large_err, reason = "the type is openraft's")]
 async fn look(stores: &mut Stores) -> Result<(Progress, Vec<(NodeId, Member)>), StorageError> {
     let term = stores.log.read_vote().await?.map_or(0, |vote| vote.leader_id().term);
     let logged = stores.log.get_log_state().await?.last_log_id;

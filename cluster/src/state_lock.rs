@@ -7,7 +7,7 @@
 use std::cell::Cell;
 use std::ops::Deref;
 
-use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
+use parking_lot::{Mutex, RecursiveRwLock, RecursiveRwLockReadGuard, RecursiveRwLockWriteGuard};
 
 thread_local! {
     /// The number of read guards that this thread holds.
@@ -15,24 +15,32 @@ thread_local! {
 }
 
 /// A fair read-write lock whose reads can be nested.
-pub(crate) struct StateLock<T>(RwLock<T>);
+pub(crate) struct StateLock<T> {
+    value: RecursiveRwLock<T>,
+    /// A writer holds this while it waits, because `value` lets every reader overtake it.
+    queue: Mutex<()>,
+}
 
 /// Shared access. The guard cannot move to another thread.
-pub(crate) struct ReadGuard<'a, T>(RwLockReadGuard<'a, T>);
+pub(crate) struct ReadGuard<'a, T>(RecursiveRwLockReadGuard<'a, T>);
 
 impl<T> StateLock<T> {
     pub(crate) fn new(value: T) -> Self {
-        Self(RwLock::new(value))
+        Self { value: RecursiveRwLock::new(value), queue: Mutex::new(()) }
     }
 
     /// Only a nested read overtakes a waiting writer, so readers cannot starve writers.
     pub(crate) fn read(&self) -> ReadGuard<'_, T> {
         let is_nested = READS.replace(READS.get() + 1) > 0;
-        ReadGuard(if is_nested { self.0.read_recursive() } else { self.0.read() })
+        if !is_nested && self.queue.is_locked() {
+            drop(self.queue.lock());
+        }
+        ReadGuard(self.value.read())
     }
 
-    pub(crate) fn write(&self) -> RwLockWriteGuard<'_, T> {
-        self.0.write()
+    pub(crate) fn write(&self) -> RecursiveRwLockWriteGuard<'_, T> {
+        let _waiting = self.queue.lock();
+        self.value.write()
     }
 }
 
@@ -59,18 +67,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_nested_read_does_not_wait_for_a_writer() {
+    fn only_a_nested_read_overtakes_a_writer() {
         let (lock, (done, result)) = (Arc::new(StateLock::new(1)), mpsc::channel());
         thread::spawn(move || {
             let (outer, shared) = (lock.read(), Arc::clone(&lock));
             let writer = thread::spawn(move || *shared.write() += 1);
-            while lock.0.try_read().is_some() {
+            while !lock.queue.is_locked() {
                 thread::yield_now();
             }
+            let shared = Arc::clone(&lock);
+            let reader = thread::spawn(move || *shared.read());
             let nested = *lock.read();
             drop(outer);
             writer.join().expect("the writer ends");
-            done.send((nested, *lock.read())).expect("the test waits");
+            done.send((nested, reader.join().expect("the reader ends"))).expect("the test waits");
         });
         assert_eq!(result.recv_timeout(Duration::from_secs(60)), Ok((1, 2)));
     }

@@ -150,6 +150,7 @@ fn claims_tls(headers: &HeaderMap, authority: &Authority) -> Option<bool> {
     (headers.contains_key("sec-fetch-site") && !is_local).then_some(true)
 }
 
+#[expect(clippy::result_large_err, reason = "the error is the response")]
 async fn read(
     mut request: actix_http::Request,
     authority: &Authority,
@@ -176,6 +177,7 @@ async fn read(
 }
 
 /// Reads a form. The server has charged it to the visitor.
+#[expect(clippy::result_large_err, reason = "the error is the response")]
 async fn body(mut payload: actix_http::Payload) -> Result<Bytes, Response> {
     let mut body = BytesMut::new();
     while let Some(piece) = payload.next().await {

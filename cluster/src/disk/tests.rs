@@ -132,7 +132,7 @@ fn a_slate_is_written_over_in_place() {
         drop((in_place, disk));
         let in_place = open().in_place("in_place", 8).expect("there");
         let read = in_place.all().expect("read");
-        assert!([b'a', b'x'].contains(&read[2]) && &read[3..5] == b"bc");
+        assert!(b"ax".contains(&read[2]) && &read[3..5] == b"bc");
     });
 }
 

@@ -100,7 +100,7 @@ impl Inbox {
         parts.into_values().for_each(|(bytes, _)| compressed.extend_from_slice(&bytes));
         compressed.extend_from_slice(&part.bytes);
         let permit = self.reserve(*size)?;
-        let payload = lz4_flex::decompress(&compressed, *size);
+        let payload = lz4_flex::block::decompress(&compressed, *size);
         Ok((payload.map_err(|_| format!("the message {name} is corrupt"))?, permit))
     }
 
@@ -135,7 +135,7 @@ mod tests {
     #[tokio::test]
     async fn a_message_needs_all_its_parts_in_any_order() {
         let message = b"a message in three parts";
-        let compressed = lz4_flex::compress(message);
+        let compressed = lz4_flex::block::compress(message);
         let pieces: Vec<_> = compressed.chunks(compressed.len().div_ceil(3)).collect();
         for (stored, size, is_complete) in [
             (&[0, 1][..], message.len(), true),

@@ -148,7 +148,7 @@ impl Peers {
         if size > MAX_FRAME {
             return Err(SendError::Failed(format!("the message exceeds {MAX_FRAME} bytes")));
         }
-        let compressed = lz4_flex::compress(&{ payload });
+        let compressed = lz4_flex::block::compress(&{ payload });
         let (transfer, last) = (rand::random(), (compressed.len() - 1) / PART_SIZE);
         let is_replication = is_replication(name);
         let part = |position: usize| {

@@ -125,6 +125,7 @@ impl MemberClient {
         To::node(self.node, &self.address)
     }
 
+    #[expect(clippy::result_large_err, reason = "the type is openraft's")]
     async fn send<M, R, E>(&mut self, message: M, within: Duration) -> Result<R, Error<E>>
     where
         M: Message<Reply = Result<R, E>>,
@@ -172,6 +173,7 @@ impl MemberClient {
         true
     }
 
+    #[expect(clippy::result_large_err, reason = "the type is openraft's")]
     async fn append(
         &mut self,
         request: AppendEntriesRequest<RaftTypes>,

@@ -8,7 +8,7 @@ use std::time::Duration;
 use crate::tasks;
 use openraft::{AsyncRuntime, OptionalSend, TokioInstant, TokioRuntime};
 use rand::rngs::StdRng;
-use rand::{Rng, RngCore};
+use rand::{Rng, RngExt};
 
 /// Replaces openraft's timeouts. The longest transfer has ended by then.
 const TIMEOUT: Duration = Duration::from_secs(60 * 60);
@@ -39,7 +39,7 @@ impl SeededRandom {
         Self::throw(|random| random.random_range(min..=max))
     }
 
-    fn throw<T>(with: impl FnOnce(&mut dyn RngCore) -> T) -> T {
+    fn throw<T>(with: impl FnOnce(&mut dyn Rng) -> T) -> T {
         LOADED.with_borrow_mut(|loaded| match loaded {
             Some(loaded) => with(loaded),
             None => with(&mut rand::rng()),

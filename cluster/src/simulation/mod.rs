@@ -36,7 +36,7 @@ use std::time::Duration;
 use openraft::ChangeMembers;
 use openraft::error::Fatal;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use tokio::time::Instant;
 
 use crate::cluster::Cluster;

@@ -3,7 +3,7 @@
 use std::borrow::Borrow;
 use std::fmt;
 
-use rand::Rng;
+use rand::RngExt;
 use serde::{Deserialize, Serialize};
 
 /// The length of a function URL's ID, as at AWS. The IDs of APIs are shorter.

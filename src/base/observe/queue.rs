@@ -84,7 +84,7 @@ impl<T: Item> Queue<T> {
         if let missing @ 1.. = size.saturating_sub(lane.room) {
             let more = |used: usize| (missing + RESERVATION).min(CAPACITY - used);
             let grown = |used| (more(used) >= missing).then(|| used + more(used));
-            let Ok(before) = self.0.reserved.fetch_update(AcqRel, Acquire, grown) else {
+            let Ok(before) = self.0.reserved.try_update(AcqRel, Acquire, grown) else {
                 return self.0.overflowed.increment(1);
             };
             lane.room += more(before);

@@ -6,19 +6,19 @@
 use std::cell::RefCell;
 use std::time::Duration;
 
+use rand::RngExt;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
 use uuid::{Builder, Uuid};
 
 use turnpike_model::connection::starts_like_a_flag;
 
 thread_local! {
-    static DICE: RefCell<SmallRng> = RefCell::new(SmallRng::from_os_rng());
+    static DICE: RefCell<SmallRng> = RefCell::new(rand::make_rng());
 }
 
 /// An array would be drawn byte by byte.
 fn random() -> u128 {
-    DICE.with_borrow_mut(Rng::random)
+    DICE.with_borrow_mut(RngExt::random)
 }
 
 /// A new ID in the long form.

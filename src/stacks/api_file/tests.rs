@@ -74,6 +74,10 @@ fn spellings_of_a_setting_are_equal() {
         ("cors: https://A.example:443/".into(), "cors: {origins: [https://a.example]}".into()),
         ("allow: [10.0.0.1, '::1']".into(), "allow: ['::1/128', 10.0.0.1/32]".into()),
         ("headers: {request: {X-V: 1.10}}".into(), "headers: {request: {x-v: '1.10'}}".into()),
+        (
+            "headers: {request: {a: 123456789012345678901, b: -123456789012345678901}}".into(),
+            "headers: {request: {a: '123456789012345678901', b: '-123456789012345678901'}}".into(),
+        ),
         ("routes: {/a: {rate: 1/s}}".into(), "routes: {any /a: {rate: 1/second, burst: 1}}".into()),
         (
             "routes: {/a: &a {auth: key}, /b: {<<: *a}}".into(),

@@ -5,7 +5,7 @@ use std::fmt;
 
 use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_json::{Map, Value};
-use serde_saphyr::{DeserializeError, DuplicateKeyPolicy, Spanned};
+use serde_saphyr::{DeserializeError, DuplicateKeyPolicy, Spanned, TagPolicy};
 
 use turnpike_control::text_file;
 
@@ -69,7 +69,7 @@ pub(crate) fn read(bytes: &[u8]) -> Result<(Value, Lines), FileError> {
         budget: serde_saphyr::budget! { max_nodes: MAX_VALUES, max_depth: MAX_DEPTH },
         duplicate_keys: DuplicateKeyPolicy::PassThrough,
         strict_booleans: true,
-        reject_unsupported_tags: true,
+        tag_policy: TagPolicy::RejectUnsupported,
         with_snippet: false,
     };
     let root = serde_saphyr::from_str_with_options(&text, options);
@@ -184,6 +184,14 @@ impl<'de> Visitor<'de> for NodeVisitor {
     }
 
     fn visit_u64<E>(self, _: u64) -> Result<Node, E> {
+        Ok(Node::Plain)
+    }
+
+    fn visit_i128<E>(self, _: i128) -> Result<Node, E> {
+        Ok(Node::Plain)
+    }
+
+    fn visit_u128<E>(self, _: u128) -> Result<Node, E> {
         Ok(Node::Plain)
     }
 

@@ -228,7 +228,7 @@ impl Store {
         let now = self.clock.millis();
         let next = |last: i64| if (now..now + MAX_LEAD).contains(&last) { last + 1 } else { now };
         let (Ok(last) | Err(last)) =
-            LAST.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |last| Some(next(last)));
+            LAST.try_update(Ordering::Relaxed, Ordering::Relaxed, |last| Some(next(last)));
         next(last)
     }
 

@@ -43,7 +43,7 @@ class Checkout:
             self.stand_in(name)
         self.stand_in("target/bin/rustc", 'echo "rustc $ACTIVE (commit date)"')
         self.stand_in("target/bin/rustup", RUSTUP)
-        self.stand_in("target/bin/node", "echo ${NODE:-v20.0.0}")
+        self.stand_in("target/bin/node", "echo ${NODE:-v26.0.0}")
 
     def write(self, name, text):
         (self.root / name).parent.mkdir(parents=True, exist_ok=True)
@@ -129,8 +129,8 @@ def test_an_invalid_part_runs_nothing(checkout, part):
 
 
 def test_a_run_that_would_fail_for_a_missing_program_does_not_start(checkout):
-    done = checkout.run("tests/run", NODE="v18.19.0")
-    assert done.returncode == 1 and "Node.js 20 or later is missing" in done.stderr
+    done = checkout.run("tests/run", NODE="v24.11.0")
+    assert done.returncode == 1 and "Node.js 26 or later is missing" in done.stderr
     assert checkout.run("tests/run --smoke", NODE="none").returncode == 0
 
 

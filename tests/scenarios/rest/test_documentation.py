@@ -231,12 +231,8 @@ def test_parts_are_imported(turns, api):
         f"a{at}: &a{at} [*a{at - 1},*a{at - 1},*a{at - 1},*a{at - 1}]\n" for at in range(1, 30)
     )
     for body in (b"text", b"{", b"{}", b'{"a":' + b"[" * 50_000, bomb.encode(), b"\xff\xfe"):
-        refused(
-            lambda: turns.import_documentation_parts(restApiId=api, body=body),
-            "BadRequestException",
-            400,
-            "Unable to build importer with provided input.",
-        )
+        with pytest.raises(turns.exceptions.BadRequestException, match="Unable to build importer"):
+            turns.import_documentation_parts(restApiId=api, body=body)
     refused(
         lambda: turns.import_documentation_parts(restApiId="none", body=b"{}"),
         "NotFoundException",

@@ -61,12 +61,12 @@ impl Settings {
     fn new(url: &str, exempt: &str) -> Result<Self, InvalidProxy> {
         let any = http_for_h2::Uri::from_static("https://any/");
         let intercept =
-            Matcher::builder().https(url).build().intercept(&any).ok_or(InvalidProxy)?;
+            Matcher::builder().https(url).build_lossy().intercept(&any).ok_or(InvalidProxy)?;
         let proxy = Origin::parse(&intercept.uri().to_string())
             .map(|(proxy, _)| proxy)
             .filter(|proxy| !proxy.secure)
             .ok_or(InvalidProxy)?;
-        let matcher = Matcher::builder().https(url).no(exempt).build();
+        let matcher = Matcher::builder().https(url).no(exempt).build_lossy();
         let exempts_all = exempt.split(',').any(|entry| entry.trim() == "*");
         Ok(Self { matcher: (!exempts_all).then_some(matcher), tunnel: Tunnel { proxy, intercept } })
     }

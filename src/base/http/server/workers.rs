@@ -195,7 +195,7 @@ impl Team {
             for _ in &self.members {
                 let index = self.turn.fetch_add(1, Relaxed) % self.members.len();
                 let more = |count| (count < MAX_CONNECTIONS).then_some(count + 1);
-                if self.members[index].connections.fetch_update(Relaxed, Relaxed, more).is_ok() {
+                if self.members[index].connections.try_update(Relaxed, Relaxed, more).is_ok() {
                     return index;
                 }
             }

@@ -251,7 +251,7 @@ fn optional_escape(text: &[u8]) -> Option<(char, usize)> {
     if text.starts_with(br"\/") {
         return Some(('/', 2));
     }
-    let units = text.chunks_exact(LENGTH).map_while(|escape| {
+    let units = text.as_chunks::<LENGTH>().0.iter().map_while(|escape| {
         let mut digits = escape.strip_prefix(br"\u")?.iter();
         digits.try_fold(0, |unit, digit| Some(unit * 16 + char::from(*digit).to_digit(16)? as u16))
     });

@@ -35,7 +35,10 @@ fn keywords(inner: BoxedStrategy<Value>) -> BoxedStrategy<Value> {
     prop_oneof![
         kind.clone().prop_map(|kind| json!({"type": kind})),
         prop::collection::btree_set(kind, 1..4).prop_map(|kinds| json!({"type": kinds})),
-        prop::collection::vec(body(), 1..4).prop_map(|values| json!({"enum": values})),
+        prop::collection::vec(body(), 1..4).prop_map(|values| json!({"enum": values})).prop_filter(
+            "the reference rejects repeated values",
+            jsonschema::draft4::meta::is_valid
+        ),
         (0..4, any::<bool>()).prop_map(
             |(limit, exclusive)| json!({"minimum": limit, "exclusiveMinimum": exclusive})
         ),

@@ -7,7 +7,7 @@ use serde_json::{Map, Value};
 use super::format::Format;
 use super::node::{Bound, Id, Items, Keyword, Node, Types};
 use super::patterns::Patterns;
-use super::rule::Rule;
+use super::rule::{Rule, check_draft4};
 use super::{Error, MAX_REFERENCES, referred};
 use turnpike_model::rest::schema::{flatten, referred_models};
 
@@ -17,12 +17,7 @@ pub(super) fn compile(
     models: &impl Fn(&str) -> Option<String>,
 ) -> Result<Vec<Node>, Error> {
     let document = collect(name, models)?;
-    if let Err(error) = jsonschema::draft4::meta::validate(&document) {
-        return Err(Error::NotDraft4 {
-            model: name.to_owned(),
-            place: error.instance_path().to_string(),
-        });
-    }
+    check_draft4(&document).map_err(|place| Error::NotDraft4 { model: name.to_owned(), place })?;
     let mut compiler = Compiler {
         document: &document,
         places: HashMap::new(),

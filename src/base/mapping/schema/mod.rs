@@ -35,6 +35,7 @@ use budget::{Budget, Exhausted};
 use node::Node;
 pub use patterns::check_patterns;
 use report::Report;
+pub use rule::check_draft4;
 
 use super::brief;
 use super::document::{Document, Unread};

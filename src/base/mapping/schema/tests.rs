@@ -19,6 +19,19 @@ fn problems(schema: &str, body: &str) -> Vec<String> {
 }
 
 #[test]
+fn an_enum_may_be_empty_or_repeat_a_value() {
+    for (values, body, is_valid) in [
+        (r#"["a", "a"]"#, r#"["a"]"#, true),
+        (r#"["a", "a"]"#, r#"["b"]"#, false),
+        ("[1, 1]", "[1.0]", true),
+        ("[]", "[1]", false),
+    ] {
+        let schema = format!(r#"{{"items": {{"enum": {values}}}}}"#);
+        assert_eq!(problems(&schema, body).is_empty(), is_valid, "{values} {body}");
+    }
+}
+
+#[test]
 fn bodies_are_judged_as_aws_was_seen_to() {
     // The responses are from public repositories: a walkthrough of request validation with stock
     // orders, the canary of an API for transactions, and the scenarios of an API for registries,

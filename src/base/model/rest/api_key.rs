@@ -1,6 +1,6 @@
 //! An API key, which identifies a caller.
 
-use rand::Rng;
+use rand::RngExt;
 use rand::distr::Alphanumeric;
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;

@@ -19,7 +19,7 @@ const MIN_VALUE: usize = 20;
 /// Maximum number of lines before the header, such as a title or Excel's `sep=;`.
 const MAX_TITLES: usize = 10;
 /// What may be between the fields of a record.
-const DELIMITERS: [u8; 3] = [b',', b';', b'\t'];
+const DELIMITERS: [u8; 3] = *b",;\t";
 
 /// What a file says.
 #[derive(Debug, Default)]

@@ -3,15 +3,14 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 use super::Target;
 use super::documentation_parts::{check_number, printed, read_location};
 use super::new_ids;
 use crate::definition::documentation::check_properties;
-use crate::openapi::import::yaml_budget;
+use crate::openapi::import::parse_verbatim;
 use turnpike_catalog::{Edit, Stored, keys};
-use turnpike_control::bodies::check_document;
 use turnpike_control::wire::{Answer, Error, Input, Members};
 use turnpike_model::id::{ApiId, DocumentationPartId};
 use turnpike_model::rest::{DocumentationPart, Location};
@@ -99,15 +98,9 @@ impl Target<'_> {
 /// Reads the texts of a document in JSON or YAML. Of two about the same the later one is meant.
 fn read(document: &[u8]) -> Result<Texts, Error> {
     let unreadable = || Error::bad_request(UNREADABLE);
-    let document = std::str::from_utf8(document).map_err(|_| unreadable())?;
-    let document: Map<String, Value> = if document.trim_start().starts_with('{') {
-        check_document(document)
-            .map_err(|why| Error::bad_request(format!("{UNREADABLE}: {why}")))?;
-        serde_json::from_str(document).map_err(|_| unreadable())?
-    } else {
-        let options = serde_saphyr::options! { budget: yaml_budget(document) };
-        serde_saphyr::from_str_with_options(document, options).map_err(|_| unreadable())?
-    };
+    let document = parse_verbatim(document)
+        .map_err(|why| Error::bad_request(format!("{UNREADABLE}\n\t{why}")))?;
+    let document = document.as_object().ok_or_else(unreadable)?;
     let is_api = document.contains_key("swagger") || document.contains_key("openapi");
     let parts = match document.get(EXTENSION) {
         Some(extension) => extension.get("documentationParts"),
@@ -204,8 +197,8 @@ mod tests {
         for document in
             ["", "text", "[]", "{", "{}", "a: b", "{\"documentationParts\": 1}", &deep, &bomb]
         {
-            let refused = read(document.as_bytes());
-            assert_eq!(refused, Err(Error::bad_request(UNREADABLE)), "{document:.30}");
+            let refused = read(document.as_bytes()).expect_err(document);
+            assert!(format!("{refused:?}").contains(UNREADABLE), "{document:.30}");
         }
         assert!(read(b"\xff\xfe").is_err());
     }

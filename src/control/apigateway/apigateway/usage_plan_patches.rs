@@ -320,7 +320,7 @@ mod tests {
                 "{path}"
             );
             // What is there already is found whatever its spelling.
-            let mut bare = made.clone();
+            let mut bare = made;
             let entry = bare.api_stages[0].throttle.remove("/pets/{id}/GET").expect("the entry");
             bare.api_stages[0].throttle.insert("pets/{id}/GET".to_owned(), entry);
             let path = path.replace("rateLimit", "burstLimit");

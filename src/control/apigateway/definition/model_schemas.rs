@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use turnpike_catalog::{Documents, Edit, keys};
 use turnpike_control::wire::Error;
-use turnpike_mapping::schema::{Schema, check_patterns};
+use turnpike_mapping::schema::{Schema, check_draft4, check_patterns};
 use turnpike_model::id::ApiId;
 use turnpike_model::rest::Model;
 use turnpike_model::rest::schema::{Reference, references};
@@ -49,9 +49,7 @@ pub(crate) fn check(content_type: &str, text: Option<&str>) -> Result<Option<Val
         .map_err(|why| invalid(&format!("Invalid model schema specified. {why}")))?;
     check_patterns(&schema)
         .map_err(|error| invalid(&format!("Invalid model schema specified: {error}")))?;
-    if !jsonschema::draft4::meta::is_valid(&schema) {
-        return Err(invalid("Invalid model schema specified"));
-    }
+    check_draft4(&schema).map_err(|_| invalid("Invalid model schema specified"))?;
     Ok(Some(schema))
 }
 

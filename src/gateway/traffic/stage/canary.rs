@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use rand::Rng;
+use rand::RngExt;
 use rapidhash::v3::{RapidSecrets, rapidhash_v3, rapidhash_v3_seeded};
 
 use turnpike_model::id::{ApiId, StageName};

@@ -53,13 +53,13 @@ fn shard_of(api: &str) -> usize {
 
 /// An API's ID and a stage's name. A usual key is stored in the table itself, because with thousands
 /// of APIs each pointer that a lookup follows is a cache miss.
-type StageKey = SmallVec<[u8; 32]>;
+type StageKey = SmallVec<u8, 32>;
 
 fn key_of(api: &str, stage: &str) -> StageKey {
-    let mut key = StageKey::from_slice(api.as_bytes());
+    let mut key = StageKey::from(api.as_bytes());
     // UTF-8 never contains this byte.
     key.push(0xff);
-    key.extend_from_slice(stage.as_bytes());
+    key.extend_from_slice_copy(stage.as_bytes());
     key
 }
 

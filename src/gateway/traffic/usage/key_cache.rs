@@ -26,7 +26,7 @@ pub struct KeyCache {
 
 /// An API, a stage and a key's value. The usual ones are stored inside the table, because with many
 /// keys, each further pointer is a cache miss.
-type Name = SmallVec<[u8; 64]>;
+type Name = SmallVec<u8, 64>;
 
 /// What keys may do.
 struct Known {
@@ -67,7 +67,7 @@ impl KeyCache {
         let mut name = Name::new();
         // Neither an API's ID nor a stage's name contains a slash.
         for part in [api.as_str(), "/", stage.as_str(), "/", value] {
-            name.extend_from_slice(part.as_bytes());
+            name.extend_from_slice_copy(part.as_bytes());
         }
         if let Some(found) = known.keys.get(&name).filter(|found| found.is_current()) {
             return Ok(Some(Arc::clone(found)));

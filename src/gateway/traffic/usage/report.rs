@@ -14,7 +14,7 @@ pub(crate) const MAX_LINES: usize = 2000;
 pub(crate) const DEPARTED: SeatId = 0;
 
 /// Amounts by day since 1970.
-pub(crate) type Counts = SmallVec<[(u32, u64); 1]>;
+pub(crate) type Counts = SmallVec<(u32, u64), 1>;
 
 /// Identifies a report.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]

@@ -121,7 +121,7 @@ impl<'a> Yaml<'a> {
             })?;
             self.place = (span.start.line(), span.start.col() + 1);
             match event {
-                Event::SequenceEnd | Event::MappingEnd => break,
+                Event::SequenceEnd { .. } | Event::MappingEnd { .. } => break,
                 event if event.is_node() => return Ok(Some(event)),
                 _ => {}
             }
@@ -136,11 +136,13 @@ impl<'a> Yaml<'a> {
     fn begun(&mut self, event: &Event<'_>, level: usize) -> Result<Value, Error> {
         check_depth(level)?;
         let value = match event {
-            Event::Scalar(text, ScalarStyle::Plain, _, None) => plain(text),
-            Event::Scalar(text, ..) => text.as_ref().into(),
-            Event::SequenceStart(..) => std::iter::from_fn(|| self.value(level + 1).transpose())
+            Event::Scalar { value, style: ScalarStyle::Plain { .. }, tag: None, .. } => {
+                plain(value)
+            }
+            Event::Scalar { value, .. } => value.as_ref().into(),
+            Event::SequenceStart { .. } => std::iter::from_fn(|| self.value(level + 1).transpose())
                 .collect::<Result<_, _>>()?,
-            Event::MappingStart(..) => self.mapping(level + 1)?,
+            Event::MappingStart { .. } => self.mapping(level + 1)?,
             alias => {
                 let found = alias.alias_id().and_then(|id| self.anchors.get(&id));
                 let found = found.ok_or_else(|| {

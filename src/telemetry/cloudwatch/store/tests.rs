@@ -4,7 +4,7 @@ use std::fs;
 
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use tempfile::{TempDir, tempdir};
 
 use super::*;

@@ -22,7 +22,7 @@ impl Pool {
     #[inline]
     pub(in crate::client) fn succeeded(&self, target: &Target, kind: impl FnOnce() -> RequestKind) {
         if !target.is_plain() || self.wanted_samples.load(Relaxed) > 0 {
-            let _ = self.wanted_samples.fetch_update(Relaxed, Relaxed, |left| left.checked_sub(1));
+            let _ = self.wanted_samples.try_update(Relaxed, Relaxed, |left| left.checked_sub(1));
             target.succeeded(kind());
         }
     }
@@ -95,7 +95,7 @@ impl Members {
     }
 
     fn is_worse(&self, target: &Target, fault: Event, needed: usize) -> bool {
-        let peers = self.peers_of(target).choose_multiple(&mut rand::rng(), MAX_PEERS);
+        let peers = self.peers_of(target).sample(&mut rand::rng(), MAX_PEERS);
         let peers: Vec<_> = peers.into_iter().map(Target::samples).collect();
         target.samples().is_worse(&peers, fault, needed)
     }

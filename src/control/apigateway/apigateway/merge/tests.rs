@@ -236,7 +236,7 @@ fn a_large_document_is_read() {
             "responses": {"200": {"description": "fine"}, "404": {"description": "not there"}},
             "x-amazon-apigateway-integration": {"type": "http_proxy", "httpMethod": "GET", "uri": "http://backend.example/x"},
         });
-        let item = json!({"get": operation.clone(), "post": operation.clone(), "put": operation});
+        let item = json!({"get": operation, "post": operation, "put": operation});
         paths.insert(format!("/r{number}/x"), item);
     }
     let document =

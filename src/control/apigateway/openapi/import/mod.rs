@@ -19,7 +19,7 @@ mod stated;
 mod text;
 
 use std::collections::{BTreeMap, BTreeSet};
-pub(crate) use text::{parse_verbatim, yaml_budget};
+pub(crate) use text::parse_verbatim;
 
 use super::annotations::{self, Imported};
 use super::dialect::Dialect;

@@ -54,7 +54,7 @@ fn parse_text(text: &str) -> Result<Value, String> {
 
 /// The limits for reading a YAML document. They grow with its length, like the memory that is
 /// reserved for it.
-pub(crate) fn yaml_budget(text: &str) -> Option<serde_saphyr::Budget> {
+fn yaml_budget(text: &str) -> Option<serde_saphyr::Budget> {
     let values = document_values(text.len());
     serde_saphyr::budget! {
         max_nodes: values,
@@ -163,6 +163,15 @@ impl<'de> Visitor<'de> for Reader {
         Ok(value.into())
     }
 
+    // As in JSON, a larger integer becomes a float.
+    fn visit_i128<E>(self, value: i128) -> Result<Value, E> {
+        Ok((value as f64).into())
+    }
+
+    fn visit_u128<E>(self, value: u128) -> Result<Value, E> {
+        Ok((value as f64).into())
+    }
+
     fn visit_f64<E>(self, value: f64) -> Result<Value, E> {
         Ok(value.into())
     }
@@ -214,5 +223,18 @@ impl<'de> Visitor<'de> for Reader {
             members.insert(key, value);
         }
         Ok(members.into())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::parse_text;
+
+    #[test]
+    fn integers_beyond_64_bits_are_read_as_in_json() {
+        for number in ["18446744073709551616", "-18446744073709551616"] {
+            let json = parse_text(&format!(r#"{{"maximum": {number}}}"#)).expect("JSON");
+            assert_eq!(parse_text(&format!("maximum: {number}")), Ok(json));
+        }
     }
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use turnpike_observe::route_figures::{ByRoute, RouteFigures, Served};
 
 use super::rollouts;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use http::{HeaderName, HeaderValue, Method};
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use turnpike_catalog::{Catalog, ChangeListener, Edit, keys};
 use turnpike_cluster::Cluster;
 use turnpike_iam::{Iam, Session, SessionOf};

@@ -3,13 +3,13 @@
 use std::ops::Range;
 
 use serde::{Serialize, Serializer};
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 /// Room for names and values at first, in bytes and in names.
 const USUAL: (usize, usize) = (1024, 16);
 
 /// The positions of a name and of its values.
-type Entry = (Range<usize>, SmallVec<[Range<usize>; 1]>);
+type Entry = (Range<usize>, SmallVec<Range<usize>, 1>);
 
 /// Names with all their values, in order of their first appearance.
 #[derive(Default)]
@@ -33,7 +33,7 @@ impl Many {
             return values.push(value);
         }
         let name = self.push(name);
-        self.entries.push((name, smallvec![value]));
+        self.entries.push((name, [value].into()));
     }
 
     /// Sorts by name without regard to case, as AWS does.

@@ -135,7 +135,7 @@ impl Reservoir {
                 if (second..=second + 1).contains(&(used >> 32)) { used } else { second << 32 };
             ((used as u32) < self.size).then_some(used + 1)
         };
-        self.used.fetch_update(Relaxed, Relaxed, next).is_ok()
+        self.used.try_update(Relaxed, Relaxed, next).is_ok()
     }
 }
 

@@ -435,7 +435,7 @@ mod tests {
             let body = Bytes::from("text ".repeat(1000));
             let short = deflated_at_once(&body, coding);
             assert!(short.len() < body.len() / 10);
-            assert_eq!(inflated(&short, coding, 5000).ok(), Some(body.clone()));
+            assert_eq!(inflated(&short, coding, 5000).ok().as_ref(), Some(&body));
             assert_eq!(
                 inflated(&short, coding, 4999).err().map(|refusal| refusal.status.as_u16()),
                 Some(413)

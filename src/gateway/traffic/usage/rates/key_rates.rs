@@ -26,7 +26,7 @@ pub struct Exceeded {
 
 /// A key's rates at all stages, sorted by the names of their buckets.
 #[derive(Default)]
-pub(crate) struct KeyRates(Mutex<SmallVec<[Arc<SharedThrottle>; 1]>>);
+pub(crate) struct KeyRates(Mutex<SmallVec<Arc<SharedThrottle>, 1>>);
 
 /// A key's rates at one stage.
 pub(crate) struct StageRates {

@@ -21,6 +21,6 @@ impl RefillTime {
             let full = full.max(now).saturating_add(token);
             (full - now <= room.max(token)).then_some(full)
         };
-        self.0.fetch_update(Ordering::Relaxed, Ordering::Relaxed, later).is_ok()
+        self.0.try_update(Ordering::Relaxed, Ordering::Relaxed, later).is_ok()
     }
 }

@@ -140,7 +140,7 @@ impl Node {
     }
 
     async fn tick(self: Rc<Self>) {
-        for tick in 1_u32.. {
+        for tick in 1..=u32::MAX {
             self.ledger.tick();
             if tick % 4 == 0 {
                 let mut plans = self.ledger.plans_with_leases();

@@ -150,8 +150,10 @@ function redirectHttp2() {
       })
       asked.pipe(call.on('error', error => response.destroy(error)))
     })
-    relay.emit('connection', Duplex.from({ readable: up, writable: down }))
-    const createConnection = () => Duplex.from({ readable: down, writable: up })
+    // Node.js's types omit this documented form.
+    const join = /** @type {(pair: any) => import('node:stream').Duplex} */ (Duplex.from)
+    relay.emit('connection', join({ readable: up, writable: down }))
+    const createConnection = () => join({ readable: down, writable: up })
     return connect(ORIGIN, { createConnection }, rest.find(it => typeof it === 'function'))
   }
 }

@@ -42,9 +42,7 @@ function intercept(owner, names, change) {
 
 /**
  * Node.js's hook for resolving ES modules.
- * @param {string} specifier
- * @param {unknown} context
- * @param {(specifier: string, context: unknown) => any} next
+ * @type {import('node:module').ResolveHookSync}
  */
 function resolve(specifier, context, next) {
   return next(translate(specifier.replace(/^file:\/\/(?=\/opt\/|\/var\/task\/)/, '')), context)
@@ -57,7 +55,7 @@ function resolve(specifier, context, next) {
  * @returns {boolean}
  */
 function prepareImport(file) {
-  if (!ROOT || 'registerHooks' in Module || !Module.register || !isModule(file)) return false
+  if (!ROOT || Object.hasOwn(Module, 'registerHooks') || !Module.register || !isModule(file)) return false
   const source = `import layout from ${JSON.stringify(pathToFileURL(__filename))}
     export const resolve = layout.resolve`
   Module.register(`data:text/javascript,${encodeURIComponent(source)}`)
@@ -114,8 +112,7 @@ if (ROOT) {
     [translateWords(command), ...rest.map(it => (Array.isArray(it) ? it.map(translateWords) : translateCwd(it)))])
   intercept(children.ChildProcess.prototype, ['spawn'], options =>
     [{ ...translateCwd(options), file: translate(options.file), args: options.args?.map(translateWords) }])
-  const { registerHooks } = /** @type {any} */ (Module)
-  registerHooks?.({ resolve })
+  Module.registerHooks?.({ resolve })
 }
 
 // A server with a hard-coded port must listen on the port of its environment.

@@ -357,7 +357,7 @@ impl Book {
     }
 
     fn subtract(&mut self, slot: Slot, counts: &[(u32, u64)]) {
-        self.tallies[slot].unreported.retain(|(day, amount)| {
+        self.tallies[slot].unreported.retain_mut(|(day, amount)| {
             *amount =
                 amount.saturating_sub(counts.iter().find(|it| it.0 == *day).map_or(0, |it| it.1));
             *amount > 0

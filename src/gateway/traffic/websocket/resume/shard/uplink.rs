@@ -100,7 +100,7 @@ impl Uplink {
     }
 
     pub(super) async fn run(&self, shard: &Shard) {
-        for sequence in 1.. {
+        for sequence in 1..=u64::MAX {
             self.queue.lock().sending = None;
             while self.queue.lock().operations.is_empty() {
                 if self.queue.lock().received.is_empty() {

@@ -10,7 +10,7 @@ use std::time::Duration;
 use futures_util::future::{BoxFuture, pending, ready};
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout};
 use turnpike_cluster::NodeId;
