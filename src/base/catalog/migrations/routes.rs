@@ -10,7 +10,7 @@ use super::{Change, Changes, each_mut};
 use turnpike_model::closure::{ClosedRequests, Closure};
 use turnpike_model::http::{DEFAULT, Protocol, TRANSFER_MODE_TAG};
 use turnpike_model::id::is_url_id;
-use turnpike_model::json::{items, items_mut, text};
+use turnpike_model::json::{items, text};
 
 /// How to keep routes from being closed while 0.5.0 still runs. A later version than `0.3` would show
 /// the bodies that an API's empty templates hide.
@@ -246,7 +246,7 @@ fn close<const N: usize>(
 /// definition may be from a release in which that template hid the body. The JSON parser limits the depth.
 pub fn keep_hidden_bodies(restored: &mut Value, replaced: &Value) {
     let Some(members) = restored.as_object_mut() else {
-        for (item, other) in items_mut(restored).iter_mut().zip(items(replaced)) {
+        for (item, other) in each_mut(Some(restored)).into_iter().zip(items(replaced)) {
             keep_hidden_bodies(item, other);
         }
         return;
