@@ -11,7 +11,6 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use turnpike_cluster as cluster;
 
-use super::migrations::{self, Conversion};
 use super::{Backend, DataKeyId, Error, Guarded, Sealed};
 use turnpike_model::annotations::Annotations;
 use turnpike_model::balancer::{LoadBalancer, TargetGroup};
@@ -315,12 +314,27 @@ pub struct Stored<T> {
     pub value: T,
 }
 
+/// Turns a document of an earlier release into today's.
+pub(crate) trait Convert: Send + Sync {
+    /// The bytes in today's format; `None` if the stored bytes need no change.
+    fn converted(&self, stored: &[u8]) -> std::io::Result<Option<Vec<u8>>>;
+}
+
+/// Decodes stored bytes after their conversion, if they need one.
+pub(crate) fn decode<T: Document>(
+    conversion: Option<&dyn Convert>,
+    stored: &[u8],
+) -> std::io::Result<T> {
+    let converted = conversion.map(|it| it.converted(stored)).transpose()?;
+    T::decode(converted.flatten().as_deref().unwrap_or(stored))
+}
+
 /// A document that is not decoded yet: cheap to take under the catalog's lock, to be decoded
 /// outside.
 pub struct EncodedDocument<T> {
     key: String,
     document: cluster::Document,
-    conversion: Option<Conversion>,
+    conversion: Option<Box<dyn Convert>>,
     kind: PhantomData<fn() -> T>,
 }
 
@@ -328,7 +342,7 @@ impl<T: Document> EncodedDocument<T> {
     pub(super) fn new(
         key: &str,
         document: cluster::Document,
-        conversion: Option<Conversion>,
+        conversion: Option<Box<dyn Convert>>,
     ) -> Self {
         Self { key: key.to_owned(), document, conversion, kind: PhantomData }
     }
@@ -361,7 +375,7 @@ impl<T: Document> EncodedDocument<T> {
 
     /// Decodes the document.
     pub fn read(&self) -> Result<T, Error> {
-        migrations::decode(self.conversion.as_ref(), self.bytes())
+        decode(self.conversion.as_deref(), self.bytes())
             .map_err(|error| Error::Corrupt { key: self.key.clone(), source: Arc::new(error) })
     }
 

@@ -17,6 +17,7 @@ mod features;
 mod guarded;
 mod keyring;
 pub mod keys;
+mod measure;
 pub mod migrations;
 mod outdated;
 mod revisions;
@@ -47,13 +48,13 @@ pub use features::{Feature, MissingFeature};
 pub use guarded::{Backend, Guarded, GuardedChange};
 pub use keyring::{OperatorKeyError, OperatorKeys, Protection};
 pub use keys::{Key, Prefix};
+pub use measure::{AskPause, AskReport, MeasuredUsage};
 pub use outdated::{OutdatedSecret, SecretWalk};
 pub use revisions::Stamp;
 pub use sealed::{DataKeyId, Sealed};
 #[cfg(feature = "test-util")]
 pub use test_catalog::{Proposal, TestCatalog};
 pub use transfer::ExportedPage;
-pub use usage::MeasuredUsage;
 pub use witness::{Witness, witnessed};
 
 use keyring::Keyring;
@@ -340,7 +341,7 @@ impl<'a> Documents<'a> {
         stored: turnpike_cluster::Document,
     ) -> EncodedDocument<T> {
         let conversion = self.conversion(key, &stored.value);
-        EncodedDocument::new(key, stored, conversion)
+        EncodedDocument::new(key, stored, conversion.map(|it| Box::new(it) as _))
     }
 
     /// Index of the commit that this view is as of.

@@ -211,7 +211,6 @@ pub use usage::*;
 pub use waf::*;
 
 use super::Sealed;
-use super::migrations::{Origins, Progress};
 use key::{keys, named, part};
 use turnpike_model::id::{ClientCertificateId, VpcLinkId};
 use turnpike_model::rest::{Account, ClientCertificate, VpcLink};
@@ -222,9 +221,9 @@ keys! {
     /// The account's settings.
     account() -> Key<Account> = "account";
     /// How far the migrations are stored.
-    migration_progress() -> Key<Progress> = "format";
+    migration_progress<T>() -> Key<T> = "format";
     /// What the migrations know of old APIs.
-    origins() -> Key<Origins> = "origins";
+    origins<T>() -> Key<T> = "origins";
     /// All client certificates.
     client_certificates() -> Prefix<ClientCertificate> = "clientcertificates/";
     /// A client certificate.

@@ -72,8 +72,8 @@ pub fn is_own(key: &str) -> bool {
         || key == current_data_key().as_str()
         || key == audit_signer().as_str()
         || key == super::throttling().as_str()
-        || key == super::origins().as_str()
-        || key == super::migration_progress().as_str()
+        || key == super::origins::<()>().as_str()
+        || key == super::migration_progress::<()>().as_str()
         || key.starts_with(INVOCATIONS)
         || super::is_usage_permission(key)
 }

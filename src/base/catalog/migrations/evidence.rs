@@ -66,7 +66,7 @@ impl Evidence {
     pub(super) fn of_cluster(cluster: &Cluster) -> Self {
         let mut evidence = Self::default();
         let found: Vec<_> = cluster.read(|view| {
-            let origins = keys::origins();
+            let origins = keys::origins::<Origins>();
             if let Some(stored) = view.get(origins.as_str()) {
                 return vec![(origins.as_str().into(), stored)];
             }

@@ -48,7 +48,7 @@ pub use versions::Origins;
 use versions::{ApiHead, Version};
 pub use web_acls::check_labels;
 
-use crate::Document;
+use crate::document::{Convert, Document, decode};
 
 /// The release level from which no member needs the old formats.
 const LEVEL: u32 = 4;
@@ -124,14 +124,8 @@ impl Migration {
         stored: &[u8],
         get: impl FnOnce(&str) -> Option<Bytes>,
     ) -> io::Result<T> {
-        decode(self.conversion(key, stored, get).as_ref(), stored)
+        decode(self.conversion(key, stored, get).as_ref().map(|it| it as _), stored)
     }
-}
-
-/// Decodes stored bytes after their conversion, if they need one.
-pub(crate) fn decode<T: Document>(conversion: Option<&Conversion>, stored: &[u8]) -> io::Result<T> {
-    let converted = conversion.map(|it| it.apply(stored)).transpose()?;
-    T::decode(converted.and_then(|it| it.bytes).as_deref().unwrap_or(stored))
 }
 
 /// Whether a document is of a kind that may need a conversion.
@@ -155,6 +149,12 @@ pub struct Converted {
     pub bytes: Option<Vec<u8>>,
     /// What the operator should know.
     pub changes: Changes,
+}
+
+impl Convert for Conversion {
+    fn converted(&self, stored: &[u8]) -> io::Result<Option<Vec<u8>>> {
+        Ok(self.apply(stored)?.bytes)
+    }
 }
 
 impl Conversion {

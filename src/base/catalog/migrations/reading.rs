@@ -44,7 +44,7 @@ impl Documents<'_> {
 
     pub(super) fn migration(&self) -> &Migration {
         self.migration.get_or_init(|| {
-            let stored = self.view.get(keys::migration_progress().as_str());
+            let stored = self.view.get(keys::migration_progress::<Progress>().as_str());
             let progress =
                 stored.and_then(|it| Progress::decode(&it.value).ok()).unwrap_or_default();
             let origins = if progress.is_finished() { None } else { self.origins() };
@@ -53,7 +53,7 @@ impl Documents<'_> {
     }
 
     fn origins(&self) -> Option<Arc<Origins>> {
-        let Some(stored) = self.view.get(keys::origins().as_str()) else {
+        let Some(stored) = self.view.get(keys::origins::<Origins>().as_str()) else {
             return self.origins.assumed.lock().clone();
         };
         let mut decoded = self.origins.decoded.lock();

@@ -4,7 +4,7 @@ use turnpike_cluster::Condition;
 use turnpike_cluster::backup::RestoreError;
 
 use super::evidence::scan;
-use super::{Converted, Evidence, LEVEL, Progress, is_convertible, kinds, usage};
+use super::{Converted, Evidence, LEVEL, Origins, Progress, is_convertible, kinds, usage};
 use crate::{Catalog, Document, Documents, Edit, Error, Stored, beyond_budget, keys};
 use turnpike_model::throttling::Throttling;
 
@@ -15,7 +15,7 @@ const BATCH_BYTES: usize = 1 << 20;
 impl Catalog {
     /// Stores what is due. The leader calls this regularly, and it returns at once if nothing is.
     pub async fn store_migration(&self) -> Result<(), Error> {
-        let progress = self.get(&keys::migration_progress())?;
+        let progress = self.get(&keys::migration_progress::<Progress>())?;
         if progress.as_ref().is_some_and(|found| found.value.is_finished()) {
             return Ok(());
         }
@@ -50,10 +50,11 @@ impl Catalog {
         let assumed = self.origins.assumed.lock().clone();
         // A restore and the last conversion both leave progress, and make the conclusion obsolete.
         let is_due = |all: &Documents<'_>| {
-            !all.exists(&keys::origins()) && !all.exists(&keys::migration_progress())
+            !all.exists(&keys::origins::<Origins>())
+                && !all.exists(&keys::migration_progress::<Progress>())
         };
         let Some(origins) = assumed.filter(|_| self.read(is_due)) else { return Ok(()) };
-        match self.commit(Edit::new().create(&keys::origins(), &origins)).await {
+        match self.commit(Edit::new().create(&keys::origins(), &*origins)).await {
             // Another node's conclusion is as good.
             Ok(_) | Err(Error::Conflict { .. }) => Ok(()),
             Err(error) => Err(error),
@@ -89,14 +90,15 @@ impl Catalog {
             };
             let (Batch { mut edit, first_key, logs }, is_last) = (batch, rest.is_empty());
             if is_last {
-                edit = edit.discard(&keys::origins());
+                edit = edit.discard(&keys::origins::<Origins>());
                 if !self.read(|documents| documents.exists(&keys::throttling())) {
                     edit = edit.create(&keys::throttling(), &Throttling::default());
                 }
             }
             let next =
                 Progress { converted_from: Some(if is_last { String::new() } else { first_key }) };
-            let edit = edit.upsert(&keys::migration_progress(), progress.as_ref(), &next);
+            let edit =
+                edit.upsert(&keys::migration_progress::<Progress>(), progress.as_ref(), &next);
             let revision = self.transact(edit.into_transaction()?).await?;
             for (key, change, part) in logs {
                 tracing::info!(key, change, part, "converted a document");
@@ -155,8 +157,8 @@ impl Catalog {
         }
         if self.cluster.restoring().is_none() {
             let origins = backup.origins().and_then(|origins| origins.encode().ok());
-            let edit = Edit::new().set_encoded(keys::origins().as_str(), origins);
-            self.commit(edit.put(&keys::migration_progress(), &progress)).await?;
+            let edit = Edit::new().set_encoded(keys::origins::<Origins>().as_str(), origins);
+            self.commit(edit.put(&keys::migration_progress::<Progress>(), &progress)).await?;
         } else if self.read(|documents| *documents.migration() != backup.migration()) {
             // An interrupted restore blocks all other changes, so its conversions would apply.
             return Err(Error::Invalid(

@@ -1,3 +1,5 @@
+//! Converts the documents of `cases.txt`, and stores conversions in a cluster.
+
 use std::collections::BTreeMap;
 
 use serde_json::json;

@@ -12,10 +12,9 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
-use serde::{Deserialize, Serialize};
 use time::Date;
 
-use crate::usage::{Lease, Leases, date_of};
+use crate::usage::{Deduction, Lease, Leases, date_of};
 use crate::{Catalog, Document, Documents, Edit, Error, Stored, keys};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
 use turnpike_model::rest::Usage;
@@ -23,14 +22,6 @@ use turnpike_model::rest::usage::{Window, month};
 
 /// Maximum number of documents that are read under one lock, and of keys in one commit.
 const BATCH: usize = 500;
-
-/// The members of a stored [`Lease`] that describe its deduction.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Deduction {
-    /// The day from whose grant the amount is deducted, in days since 1970.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    deducted: Option<u32>,
-}
 
 impl Deduction {
     /// The changes of grants, by day since 1970, that go with the replacement of a lease.

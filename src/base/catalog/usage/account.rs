@@ -8,7 +8,6 @@ use time::Date;
 
 use super::seats::SeatId;
 use super::terms::{Terms, date_of};
-use crate::migrations::usage::Deduction;
 use crate::{Document, Documents, Edit, Error, Stored, keys};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
 use turnpike_model::rest::Usage;
@@ -39,6 +38,14 @@ pub struct Lease {
     pub until: u32,
     #[serde(flatten)]
     pub(crate) deduction: Deduction,
+}
+
+/// The members of a stored [`Lease`] that describe its deduction (`migrations/usage.rs`).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Deduction {
+    /// The day from whose grant the amount is deducted, in days since 1970.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) deducted: Option<u32>,
 }
 
 impl Lease {

@@ -3,12 +3,11 @@
 
 mod account;
 mod gaps;
-mod measure;
 mod seats;
 mod terms;
 
+pub(crate) use account::Deduction;
 pub use account::{Account, Lease, Leases, Position};
 pub use gaps::{Gaps, INCOMPLETE};
-pub use measure::{AskPause, AskReport, MeasuredUsage};
 pub use seats::{Allowances, Receipt, Seat, SeatId, Seats};
 pub use terms::{ALLOWANCE_DIVISOR, Terms, date_of, day_of};

@@ -10,7 +10,7 @@ use turnpike_cluster::Message;
 use super::cluster_host::{AskClock, ClusterLedger, PrepareRemoval};
 use super::host::Host;
 use super::report::Report;
-use turnpike_catalog::usage::{AskPause, AskReport};
+use turnpike_catalog::{AskPause, AskReport};
 use turnpike_observe::tasks;
 
 /// Maximum time for which the bookkeeper pauses, and that a request for a pause waits.

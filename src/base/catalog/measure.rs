@@ -6,8 +6,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use turnpike_cluster::{MemberState, Message, NodeId};
 
-use super::{Account, Gaps, Leases, Position, Receipt, Seats, Terms, day_of};
 use crate::migrations::{self, quota_tokens};
+use crate::usage::{Account, Gaps, Leases, Position, Receipt, Seats, Terms, day_of};
 use crate::{Catalog, Documents, Error, keys};
 use turnpike_model::id::{ApiKeyId, UsagePlanId};
 use turnpike_model::rest::UsagePlan;
