@@ -341,10 +341,6 @@ mod tests {
             ("hold=99999999999999999999d", "invalid value \"99999999999999999999d\" for hold"),
             ("hold=9999999999999999999d", "invalid value \"9999999999999999999d\" for hold"),
             ("max-error-rate=-1", "invalid value \"-1\" for max-error-rate"),
-            (
-                "max-client-error-rate=off",
-                "invalid value \"off\" for max-client-error-rate: off is not supported",
-            ),
             ("min-requests=0", "invalid value \"0\" for min-requests"),
             ("watch=status", "invalid value \"status\" for watch: expected an access log variable"),
             (

@@ -138,9 +138,8 @@ impl<'a> Phase<'a> {
         let mut wanted = match wanted.and_then(known) {
             Ok(wanted) => wanted,
             Err(error) => {
-                return self
-                    .end(resource, resource.current.is_none(), self.reason(Err(error))?)
-                    .await;
+                let reason = self.reason(Err(error))?;
+                return self.end(resource, resource.current.is_none(), reason).await;
             }
         };
         if let Some(current) = resource.current.as_ref().filter(|_| self.is_rollback()) {
