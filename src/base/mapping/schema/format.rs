@@ -8,6 +8,10 @@ use super::Error;
 use super::report::Report;
 use super::rule::Rule;
 
+/// Maximum number of named groups, lookbehinds and references by name in a string of the format
+/// `regex`. The time of the check grows with its square.
+const MAX_NAMES: usize = 200;
+
 /// A known format.
 #[derive(Debug)]
 pub(super) struct Format {
@@ -19,6 +23,7 @@ enum Check {
     /// A rule, and the description of what a violating string is not.
     Rule(Rule, &'static str),
     DateTime(Rule),
+    Regex(Rule),
     Base64,
     /// A fixed number of hexadecimal digits.
     Hexadecimal(usize),
@@ -35,7 +40,7 @@ impl Format {
             "hostname" => Check::Rule(Rule::format("hostname")?, "a valid hostname"),
             "ipv4" => Check::Rule(Rule::format("ipv4")?, "a valid IPv4 address"),
             "ipv6" => Check::Rule(Rule::format("ipv6")?, "a valid IPv6 address"),
-            "regex" => Check::Rule(Rule::format("regex")?, "a valid ECMA 262 regular expression"),
+            "regex" => Check::Regex(Rule::format("regex")?),
             // Java's `URI` accepts relative references too.
             "uri" => Check::Rule(Rule::format("uri-reference")?, "a valid URI"),
             "json-pointer" => Check::Rule(Rule::format("json-pointer")?, "a valid JSON Pointer"),
@@ -71,6 +76,7 @@ impl Format {
                     ));
                 }
             }
+            Check::Regex(rule) => regex(rule, text, report),
             Check::Base64 => base64(text, report),
             Check::Hexadecimal(length) => hexadecimal(text, *length, report),
             Check::Mac => not_a(text, "MAC address", is_mac(text), report),
@@ -92,6 +98,16 @@ fn with_colon(text: &str) -> Option<Value> {
     let digits = offset.strip_prefix(['+', '-'])?;
     (time.len() < 40 && digits.bytes().all(|byte| byte.is_ascii_digit()))
         .then(|| Value::String(format!("{time}{}:{}", &offset[..3], &offset[3..])))
+}
+
+fn regex(rule: &Rule, text: &str, report: &mut Report) {
+    if text.matches("(?<").chain(text.matches(r"\k<")).count() > MAX_NAMES {
+        report.wrong(format_args!(
+            "a regular expression can have at most {MAX_NAMES} named groups and references to them"
+        ));
+    } else if !rule.allows(&text.into()) {
+        report.wrong(format_args!("string \"{text}\" is not a valid ECMA 262 regular expression"));
+    }
 }
 
 fn base64(text: &str, report: &mut Report) {

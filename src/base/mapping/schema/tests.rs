@@ -19,6 +19,14 @@ fn problems(schema: &str, body: &str) -> Vec<String> {
 }
 
 #[test]
+fn the_names_of_a_regular_expression_are_limited() {
+    for (references, is_valid) in [(199, true), (200, false), (1_000_000, false)] {
+        let body = format!(r#""(?<a>x){}""#, r"\\k<a>".repeat(references));
+        assert_eq!(problems(r#"{"format":"regex"}"#, &body).is_empty(), is_valid, "{references}");
+    }
+}
+
+#[test]
 fn an_enum_may_be_empty_or_repeat_a_value() {
     for (values, body, is_valid) in [
         (r#"["a", "a"]"#, r#"["a"]"#, true),
