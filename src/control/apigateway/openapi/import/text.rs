@@ -70,6 +70,7 @@ fn parse_yaml(text: &str) -> Result<Value, String> {
     let limits = serde_saphyr::options! {
         budget: yaml_budget(text),
         duplicate_keys: DuplicateKeyPolicy::PassThrough,
+        lowercase_radix_prefixes_only: true,
         with_snippet: false,
     };
     let reader = Reader { place: Place::Root, as_written: true };
@@ -236,5 +237,10 @@ mod tests {
             let json = parse_text(&format!(r#"{{"maximum": {number}}}"#)).expect("JSON");
             assert_eq!(parse_text(&format!("maximum: {number}")), Ok(json));
         }
+    }
+
+    #[test]
+    fn an_uppercase_radix_prefix_makes_no_number() {
+        assert_eq!(parse_text("[0X1F, 0B1, 0x1F]"), Ok(serde_json::json!(["0X1F", "0B1", 31])));
     }
 }
