@@ -11,7 +11,7 @@ use parking_lot::RwLock;
 use super::frame::Ticket;
 use super::outsiders::Outsiders;
 use super::parts::{Inbox, LastPart, Part};
-use super::{Handed, Message, Peers, Redeem, Refused, ReleaseCheck, Timeouts, TooOld};
+use super::{Handed, Message, Redeem, Refused, ReleaseCheck, Timeouts, TooOld};
 use crate::{NodeId, codec};
 
 /// How the answer to a message begins for which there is no handler. Nodes of other releases
@@ -39,10 +39,14 @@ pub(crate) struct Handlers {
 }
 
 impl Handlers {
-    pub(crate) fn new(peers: &Peers, is_starting: bool) -> Self {
+    pub(crate) fn new(
+        timeouts: &Arc<Timeouts>,
+        releases: &Arc<ReleaseCheck>,
+        is_starting: bool,
+    ) -> Self {
         Self {
-            timeouts: Arc::clone(&peers.timeouts),
-            releases: Arc::clone(&peers.releases),
+            timeouts: Arc::clone(timeouts),
+            releases: Arc::clone(releases),
             is_starting: is_starting.into(),
             ..Self::default()
         }

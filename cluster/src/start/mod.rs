@@ -268,7 +268,11 @@ fn assemble(
         feed: Arc::clone(&stores.feed),
         processed: watch::channel(0).0,
         promised: Mutex::new(Some(0)),
-        handlers: Arc::new(Handlers::new(&peers, platform.tuning.awaits_handlers)),
+        handlers: Arc::new(Handlers::new(
+            &peers.timeouts,
+            &peers.releases,
+            platform.tuning.awaits_handlers,
+        )),
         network: Network::new(peers.with_calls(platform.port.calls(introduction(identity)))),
         peers,
         readers,

@@ -123,7 +123,7 @@ async fn stored_conversions_read_as_before_and_end_the_former_members() {
         "kind": "HTTP", "request_parameters": {}, "passthrough": "NEVER", "timeout_millis": 1,
         "cache_namespace": "", "cache_key_parameters": [], "responses": {"200": {"templates": {"a/b": ""}}},
     });
-    let plan = json!({"id": "p", "name": "p", "api_stages": [], "tags": {"token-holders": "5"}});
+    let plan = json!({"id": "p", "name": "p", "created": 1, "api_stages": [], "tags": {"token-holders": "5"}});
     let mut old = Transaction::default()
         .put("restapis/a", br#"{"id": "a", "created": 1}"#.to_vec())
         .put("usageplans/p", plan.to_string().into_bytes())
