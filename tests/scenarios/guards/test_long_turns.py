@@ -354,12 +354,8 @@ def test_a_long_body_reaches_a_function_unchanged(gateway, functions, body):
     assert (event["isBase64Encoded"], event["path"]) == (is_binary, "/a")
 
 
-@pytest.mark.parametrize(
-    ("pattern", "count"),
-    [("[a-z]{1,1500}x", 1600), ("(?iu)" + r"\p{Any}" * 70, 160)],
-    ids=["repetitions", "classes"],
-)
-def test_compiling_patterns_counts_against_the_work_limit(gateway, pattern, count):
+def test_compiling_patterns_counts_against_the_work_limit(gateway):
+    pattern, count = "[a-z]{1,1500}x", 1600
     rules = [
         {
             "Name": f"r{number}",

@@ -179,13 +179,9 @@ CASES = [
         each("turnpike_raft_committed_index", 9000, 7000)
         | each("turnpike_raft_applied_index", 9000, 7000),
     ),
-    ("TurnpikeDiskFillsUp warning", False, each("turnpike_store_free_bytes", GIGABYTE)),
-    (
-        "TurnpikeDiskFillsUp warning",
-        False,
-        each("turnpike_store_free_bytes", "90000000000-9000000"),
-    ),
-    ("TurnpikeDiskFillsUp warning", True, each("turnpike_store_free_bytes", "20000000000-9000000")),
+    ("TurnpikeDiskFillsUp warning", False, disk(GIGABYTE, reserve=0)),
+    ("TurnpikeDiskFillsUp warning", False, disk("90000000000-9000000", reserve=0)),
+    ("TurnpikeDiskFillsUp warning", True, disk("20000000000-9000000", reserve=0)),
     ("TurnpikeDiskFillsUp warning", True, disk("90000000000-9000000", reserve=70 * GIGABYTE)),
     ("TurnpikeDiskFillsUp warning", True, disk(3 * GIGABYTE, reserve=2 * GIGABYTE)),
     ("TurnpikeDiskFillsUp warning", False, disk(5 * GIGABYTE, reserve=2 * GIGABYTE)),

@@ -159,7 +159,7 @@ def test_a_plan_that_can_enroll_no_holders_is_reported(three, client):
 
 def test_operators_manage_holders_like_other_keys(three, client, issuer):
     shop, name = Shop(three, issuer), tenant()
-    gold, value = shop.plan(quota=day(100)), f"{TAG} tenant={name}"
+    gold, value = shop.plan(quota=day(100)), f"usage-identifier tenant={name}"
     assert "has no API key in a usage plan" in shop.reason(shop.ask(tenant=name))
     key, shown = make_key(client, gold, value=value)
     assert shown == value == client.get_api_key(apiKey=key, includeValue=True)["value"]
@@ -197,7 +197,7 @@ def test_a_move_cannot_lock_a_holder_out_of_a_stage(three, client, issuer):
 
 def test_claims_and_secret_values_never_select_each_other(three, client, issuer, functions):
     shop, name = Shop(three, issuer), tenant()
-    plan, value = shop.plan(), f"{TAG} tenant={name}"
+    plan, value = shop.plan(), f"usage-identifier tenant={name}"
     make_key(client, plan, value=value)
     _, secret = make_key(client, plan)
     assert shop.ask("/key", headers={"x-api-key": secret}).status == 200
@@ -239,7 +239,9 @@ def test_several_claims_identify_a_holder_together(three, client, issuer):
         assert shop.ask(pool=pool, sub=subject).status == 200
     names = [f"iss={issuer.url}/{pool}&sub=a%26b%25" for pool in ["cognito", "own"]]
     assert sorted(members(client, plan)) == names
-    refused(lambda: make_key(client, value=f"{TAG} {names[0]}"), "ConflictException", 409)
+    refused(
+        lambda: make_key(client, value=f"usage-identifier {names[0]}"), "ConflictException", 409
+    )
 
 
 def test_only_strings_and_integers_identify_a_holder(three, client, issuer, functions):
@@ -303,7 +305,7 @@ def test_invalid_tags_and_values_are_rejected(three, client, issuer):
         rejected("from 1 to 100000", client.tag_resource, resourceArn=plan, tags=tags)
         rejected("from 1 to 100000", client.create_usage_plan, name="plan", tags=tags)
     for value in ["acme", "tenant=", "sub=a&iss=b", "a=1&a=2", "a=5%", "a=b\n"]:
-        rejected("CLAIM=VALUE", client.create_api_key, value=f"{TAG} {value}")
+        rejected("CLAIM=VALUE", client.create_api_key, value=f"usage-identifier {value}")
     rejected("WebSocket", second.tag_resource, ResourceArn=socket_stage, Tags={TAG: "sub"})
     rejected("WebSocket", second.create_stage, ApiId=socket, StageName="new", Tags={TAG: "sub"})
 

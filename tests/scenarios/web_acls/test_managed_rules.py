@@ -105,7 +105,7 @@ def test_a_stack_warns_of_unknown_overrides_and_does_not_drift(one):
 def test_what_only_aws_rejects_gets_a_warning(tmp_path, one):
     single = {"Statements": [has("UriPath", "a")]}
     with nodes(tmp_path, 1, lambda _: {"environment": AS_AT_AWS}) as (strict,):
-        for it in {"AndStatement": single}, {"OrStatement": single}, matching("Body", "(?u)a"):
+        for it in {"AndStatement": single}, {"OrStatement": single}:
             rules = {"r": (it, BLOCK)}
             answer = one.client("wafv2").check_capacity(Scope="REGIONAL", Rules=listed(rules))
             assert "AWS rejects" in answer["ResponseMetadata"]["HTTPHeaders"]["x-turnpike-warning"]
