@@ -245,6 +245,7 @@ fn assemble(
     peers: Peers,
     (readers, proposals, handle): (mpsc::Sender<Reader>, mpsc::Sender<Proposal>, Handle),
 ) -> io::Result<Inner> {
+    let handlers = Handlers::new(&peers.timeouts, &peers.releases, platform.tuning.awaits_handlers);
     Ok(Inner {
         identity: RwLock::new(identity.clone()),
         address: platform.port.address(),
@@ -268,11 +269,7 @@ fn assemble(
         feed: Arc::clone(&stores.feed),
         processed: watch::channel(0).0,
         promised: Mutex::new(Some(0)),
-        handlers: Arc::new(Handlers::new(
-            &peers.timeouts,
-            &peers.releases,
-            platform.tuning.awaits_handlers,
-        )),
+        handlers: Arc::new(handlers),
         network: Network::new(peers.with_calls(platform.port.calls(introduction(identity)))),
         peers,
         readers,

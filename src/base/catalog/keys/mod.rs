@@ -222,7 +222,7 @@ keys! {
     account() -> Key<Account> = "account";
     /// How far the migrations are stored.
     migration_progress<T>() -> Key<T> = "format";
-    /// What the migrations know of old APIs.
+    /// The releases that created old APIs.
     origins<T>() -> Key<T> = "origins";
     /// All client certificates.
     client_certificates() -> Prefix<ClientCertificate> = "clientcertificates/";

@@ -147,7 +147,7 @@ pub struct Conversion {
 pub struct Converted {
     /// The bytes in today's format. `None` if the stored bytes need no change.
     pub bytes: Option<Vec<u8>>,
-    /// What the operator should know.
+    /// The changes to report to the operator.
     pub changes: Changes,
 }
 
