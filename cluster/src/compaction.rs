@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use crate::level::{self, Level};
 use crate::node::Inner;
-use crate::pace;
 use crate::store::SNAPSHOT;
+use crate::{pace, space};
 
 /// Interval between checks of the log's size.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -65,9 +65,11 @@ pub(crate) async fn run(inner: Weak<Inner>, policy: LogPolicy) {
         if stored_level < level {
             stored_level = level_of_snapshot(&inner).unwrap_or_default();
         }
+        // That snapshot can wait, and a failed write would end the node.
+        let shows_level = stored_level < level && space::check(&inner).is_ok();
         // These requests fail only once Raft has stopped. One for a snapshot is ignored while
         // another is being made.
-        if stored_level < level || policy.is_due(entries, bytes, inner.disk.size(SNAPSHOT)) {
+        if shows_level || policy.is_due(entries, bytes, inner.disk.size(SNAPSHOT)) {
             let _ = trigger.snapshot().await;
         }
         if let Some(last) = log.last_followed_by(policy.bounds.kept) {

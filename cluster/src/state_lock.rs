@@ -2,7 +2,7 @@
 //!
 //! A fair lock makes a new reader wait behind a waiting writer. If the reader's thread already
 //! reads, the writer waits for that thread, and the node stops forever. Callers cannot avoid such
-//! reads, because they are hidden in accessors like [`Cluster::level`](crate::Cluster::level).
+//! reads, because they are hidden in accessors like [`Cluster::recorded_level`](crate::Cluster::recorded_level).
 
 use std::cell::Cell;
 use std::ops::Deref;

@@ -82,6 +82,21 @@ fn a_new_cluster_records_its_level_at_once_and_admits_no_lower_one() {
 }
 
 #[test]
+fn the_snapshot_of_a_new_level_waits_for_disk_space() {
+    let founded = async {
+        let world = World::new(1, 1, false);
+        let node = restart(&world, 0, LEVEL).await?;
+        let has_snapshot = || node.inner.disk.size(SNAPSHOT) > 0;
+        world.set_free(0, 0);
+        sleep(LONG_ENOUGH).await;
+        assert!(!has_snapshot());
+        world.set_free(0, u64::MAX);
+        world.wait("the snapshot", has_snapshot).await
+    };
+    in_counted_time(1, founded).expect("it goes well");
+}
+
+#[test]
 fn a_later_level_is_recorded_with_the_last_node_and_never_left() {
     for (old, recorded) in [(OLDEST_PEER_LEVEL, 0), (LEVEL, LEVEL)] {
         let replaced = async move {

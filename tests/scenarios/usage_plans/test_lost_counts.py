@@ -1,6 +1,7 @@
 """A node that loses counts bills too little, never too much, and withholds little of a quota."""
 
 import contextlib
+import os
 import random
 import shutil
 import uuid
@@ -103,6 +104,7 @@ def test_requests_are_served_on_a_full_disk_and_billed_later(tmp_path):
         api, _ = keyed_api(node)
         plans = [Customers(node, api, 100, **it) for it in ({"quota": day(10_000)}, {})]
         plans[0].wait_for_allowances([node])
+        eventually(lambda: os.path.exists(f"{node.data}/snapshot"), what="the first snapshot")
         # The filler needs blocks for its own extents, so the last ones may be unavailable.
         with contextlib.suppress(OSError):
             disk.fill(0)
