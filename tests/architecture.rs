@@ -87,9 +87,9 @@ const LAYERS: &[(&str, &[&str])] = &[
             "catching_up leaving",
             "membership",
             "announcements upgrade",
-            "proposal",
+            "compaction proposal",
             "probes removal_check space whereabouts",
-            "compaction election groups health leadership metrics older_copy read replacement settled",
+            "election groups health leadership metrics older_copy read replacement settled",
             "pace roster",
             // The state that they share.
             "node",
