@@ -135,9 +135,37 @@ impl Rollouts {
         order: Order,
         by: String,
     ) -> BoxFuture<'a, Result<u64, Error>> {
-        Box::pin(self.change(api, stage, move |_, rollouts, now| {
-            turn::obey(rollouts, order, by.clone(), now)
-        }))
+        Box::pin(async move {
+            // An order can follow a deployment before the leader has noticed it.
+            let seen = self.look(api, stage)?;
+            if seen.rollouts().open().is_none() {
+                match self.begin_by_tag((api, stage), &seen).await {
+                    Ok(_) | Err(turnpike_catalog::Error::Conflict { .. }) => {}
+                    Err(error) => return Err(error.into()),
+                }
+            }
+            self.change(api, stage, |_, rollouts, now| turn::obey(rollouts, order, by.clone(), now))
+                .await
+        })
+    }
+
+    /// Begins the rollout that a stage waits for, and returns whether there was one.
+    async fn begin_by_tag(
+        &self,
+        place: (&ApiId, &StageName),
+        seen: &Seen,
+    ) -> Result<bool, turnpike_catalog::Error> {
+        let rollouts = seen.rollouts();
+        let Some(found) = seen.stage.as_ref().filter(|it| it.waits_for_rollout()) else {
+            return Ok(false);
+        };
+        let Some(canary) = found.canary() else { return Ok(false) };
+        let warnings = self.warnings(place, found, &canary.deployment).await?;
+        let checked = (warnings, !warnings::is_websocket(self.catalog(), place.0)?);
+        let Some(began) = turn::begin_by_tag(found, &rollouts, checked, self.now()) else {
+            return Ok(false);
+        };
+        self.commit(place, seen, began).await.map(|_| true)
     }
 
     /// How a stage's rollouts stand.
@@ -245,13 +273,8 @@ impl Rollouts {
             self.commit((api, stage), &seen, adapted).await?;
             return Ok(Some(Duration::ZERO));
         }
-        if let Some(canary) = found.canary().filter(|_| found.waits_for_rollout()) {
-            let warnings = self.warnings((api, stage), found, &canary.deployment).await?;
-            let checked = (warnings, !warnings::is_websocket(self.catalog(), api)?);
-            if let Some(began) = turn::begin_by_tag(found, &rollouts, checked, self.now()) {
-                self.commit((api, stage), &seen, began).await?;
-                return Ok(Some(Duration::ZERO));
-            }
+        if self.begin_by_tag((api, stage), &seen).await? {
+            return Ok(Some(Duration::ZERO));
         }
         match rollouts.latest() {
             Some(latest) if latest.state.is_open() => {
