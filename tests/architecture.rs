@@ -81,7 +81,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             // Start-up, and the public handle with its extensions.
             "start",
             "backup rpc_handlers",
-            "admission blobs ephemeral fork lone_node messages rotation",
+            "admission blobs ephemeral fork messages rotation",
             "cluster",
             // Operations and tasks of a running node.
             "catching_up leaving",

@@ -47,8 +47,7 @@ fn session(bencher: Bencher<'_, '_>) {
 
 fn verify(bencher: Bencher<'_, '_>, in_session: bool) {
     let runtime = tokio::runtime::Runtime::new().expect("a runtime");
-    let data = tempfile::tempdir().expect("a directory");
-    let iam = runtime.block_on(account(data.path()));
+    let iam = runtime.block_on(account());
     let (mut credentials, mut token) = (ann(), None);
     if in_session {
         let issued = iam.issue(Session {
@@ -88,8 +87,8 @@ fn ann() -> Credentials {
 }
 
 /// An account with one user.
-async fn account(data: &std::path::Path) -> Iam {
-    let catalog = Catalog::new(Cluster::start_alone(data).await);
+async fn account() -> Iam {
+    let catalog = Catalog::new(Cluster::start_alone().await);
     let mut user =
         User { name: "ann".into(), path: "/".into(), id: "AIDAANN".into(), ..User::default() };
     user.policies.inline.insert("own".to_owned(), POLICY.to_owned());

@@ -128,7 +128,6 @@ mod tests {
     use std::time::UNIX_EPOCH;
 
     use super::*;
-    use crate::config::{Config, RESERVE, Start, Timing};
 
     const NOW: u64 = 1_800_000_000;
     const HOUR: u64 = 3600;
@@ -152,21 +151,7 @@ mod tests {
 
     #[tokio::test]
     async fn redemptions_are_remembered_until_nobody_can_repeat_them_and_only_so_many() {
-        let data = tempfile::tempdir().expect("a directory");
-        let config = Config {
-            data: data.path().to_owned(),
-            node_id: None,
-            listen: "127.0.0.1:0".to_owned(),
-            advertise: None,
-            start: Start::Bootstrap,
-            learner: false,
-            secret: None,
-            token: None,
-            tracks_processing: false,
-            reserve: RESERVE,
-            timing: Timing::default(),
-        };
-        let cluster = Cluster::start(config).await.expect("a node");
+        let cluster = Cluster::start_alone().await;
         let expires = NOW + HOUR;
         ask(&cluster, NOW, 1, expires, 10).await.expect("redeemed");
         ask(&cluster, NOW, 1, expires, 10).await.expect("redeemed again, by the same");
@@ -198,9 +183,5 @@ mod tests {
         let later = almost + HOUR + RETENTION.as_secs();
         ask(&cluster, later, 4, later + HOUR, 1).await.expect("redeemed");
         assert_eq!(count(&cluster), 1);
-        cluster.stop().await;
-        // Kept, because a node ends its process if its directory is removed while one of its tasks
-        // still runs.
-        let _ = data.keep();
     }
 }

@@ -34,8 +34,6 @@ mod identity;
 mod leadership;
 mod leaving;
 mod level;
-#[cfg(feature = "test-util")]
-mod lone_node;
 mod member_records;
 mod membership;
 mod messages;

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::Value;
-use tempfile::TempDir;
 
 use turnpike_apigateway::apigatewayv2;
 use turnpike_assets::ssm;
@@ -39,17 +38,15 @@ pub(crate) enum Service {
 pub(crate) struct Plane {
     control: Control,
     service: Service,
-    _data: TempDir,
 }
 
 impl Plane {
     pub(crate) async fn start(service: Service) -> Self {
-        let data = TempDir::new().expect("a directory");
-        let cluster = Cluster::start_alone(data.path()).await;
+        let cluster = Cluster::start_alone().await;
         let mut control = control(cluster);
         // The tables have AWS's errors.
         control.aws_rejections = true;
-        Self { control: with_services(control), service, _data: data }
+        Self { control: with_services(control), service }
     }
 
     /// Makes a call, and returns its response or its error.

@@ -12,7 +12,8 @@ mod in_place;
 mod rewrite;
 mod values;
 
-#[cfg(test)]
+#[cfg(any(test, feature = "test-util"))]
+#[cfg_attr(not(test), expect(dead_code, reason = "only this crate's tests cause faults"))]
 pub(crate) mod memory;
 mod sled;
 #[cfg(test)]

@@ -1,6 +1,8 @@
 //! Starting a node: finding out which node it is, opening its store, starting its tasks, and
 //! becoming a member.
 
+#[cfg(any(test, feature = "test-util"))]
+mod alone;
 mod founding;
 mod joining;
 
@@ -93,33 +95,36 @@ impl Cluster {
         config: Config,
         tuning: Tuning,
     ) -> BoxFuture<'static, Result<Self, StartError>> {
-        Box::pin(async move {
-            let cores = std::thread::available_parallelism().map_or(MAX_THREADS, usize::from);
-            let runtime = tokio::runtime::Builder::new_multi_thread()
-                .worker_threads(cores.clamp(MIN_THREADS, MAX_THREADS))
-                .thread_name("cluster")
-                .enable_all()
-                .build()
-                .map_err(|error| StartError::Internal(error.to_string()))?;
-            let handle = runtime.handle().clone();
-            let starting = handle.spawn(start(config, tuning, handle.clone()));
-            let started = starting.await;
-            match started.unwrap_or_else(|error| Err(StartError::Internal(error.to_string()))) {
-                Ok(cluster) => {
-                    *cluster.inner.runtime.lock() = Some(runtime);
-                    Ok(cluster)
-                }
-                Err(error) => {
-                    // Wait, so that the data directory is free again when this returns. Blocking is
-                    // not allowed on an async task.
-                    let ending = tokio::task::spawn_blocking(move || {
-                        runtime.shutdown_timeout(SHUTDOWN_TIMEOUT)
-                    });
-                    let _ = ending.await;
-                    Err(error)
-                }
-            }
-        })
+        Box::pin(on_own_runtime(|handle| start(config, tuning, handle)))
+    }
+}
+
+/// Runs a node's start on a new runtime, which then belongs to the node.
+async fn on_own_runtime<F>(start: impl FnOnce(Handle) -> F) -> Result<Cluster, StartError>
+where
+    F: Future<Output = Result<Cluster, StartError>> + Send + 'static,
+{
+    let cores = std::thread::available_parallelism().map_or(MAX_THREADS, usize::from);
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .worker_threads(cores.clamp(MIN_THREADS, MAX_THREADS))
+        .thread_name("cluster")
+        .enable_all()
+        .build()
+        .map_err(|error| StartError::Internal(error.to_string()))?;
+    let started = runtime.spawn(start(runtime.handle().clone())).await;
+    match started.unwrap_or_else(|error| Err(StartError::Internal(error.to_string()))) {
+        Ok(cluster) => {
+            *cluster.inner.runtime.lock() = Some(runtime);
+            Ok(cluster)
+        }
+        Err(error) => {
+            // Wait, so that the data directory is free again when this returns. Blocking is not
+            // allowed on an async task.
+            let ending =
+                tokio::task::spawn_blocking(move || runtime.shutdown_timeout(SHUTDOWN_TIMEOUT));
+            let _ = ending.await;
+            Err(error)
+        }
     }
 }
 

@@ -175,8 +175,7 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn all_secrets_move_to_the_operators_key_which_can_be_changed() {
-        let data = tempfile::tempdir().expect("a directory");
-        let cluster = Cluster::start_alone(data.path()).await;
+        let cluster = Cluster::start_alone().await;
         let catalog = Catalog::new(cluster.clone());
         let keys_of = |text: &str| OperatorKeys::parse(text).expect("keys");
         let certificate = keys::client_certificate_key(&ClientCertificateId::new("c"));

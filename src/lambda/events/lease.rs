@@ -113,8 +113,7 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn a_node_whose_claim_was_taken_cannot_commit() {
-        let data = tempfile::tempdir().expect("a directory");
-        let cluster = Cluster::start_alone(data.path()).await;
+        let cluster = Cluster::start_alone().await;
         let catalog = Catalog::new(cluster.clone());
         let claim = async |node| {
             let (key, value) = (keys::claims().key("job"), Claim { cluster: String::new(), node });

@@ -305,8 +305,7 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn settings_that_can_not_be_used_are_read_again_after_a_change_alone() {
-        let data = tempfile::tempdir().expect("a directory");
-        let cluster = Cluster::start_alone(data.path()).await;
+        let cluster = Cluster::start_alone().await;
         let catalog = Catalog::new(cluster.clone());
         let domains = Domains::new(catalog.clone(), None);
         let general = Policy::default().settings(Arc::new(NoCertificate), None);

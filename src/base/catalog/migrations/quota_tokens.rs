@@ -232,7 +232,7 @@ mod tests {
     #[tokio::test]
     async fn a_file_that_is_read_twice_is_returned_once() {
         let data = tempfile::tempdir().expect("a directory");
-        let catalog = Catalog::new(Cluster::start_alone(data.path()).await);
+        let catalog = Catalog::new(Cluster::start_alone().await);
         let node = catalog.cluster().id();
         let name = keys::usage(&UsagePlanId::new("p"), &ApiKeyId::new("k"), date_of(DAY));
         let stored = usage((40, 0), json!({"held": {node.to_string(): 15}}));

@@ -113,8 +113,7 @@ fn a_rollback_keeps_a_template_that_hides_the_body() {
 #[tokio::test(flavor = "multi_thread")]
 async fn stored_conversions_read_as_before_and_end_the_former_members() {
     const METHODS: usize = 450;
-    let data = tempfile::tempdir().expect("a directory");
-    let cluster = Cluster::start_alone(data.path()).await;
+    let cluster = Cluster::start_alone().await;
     let (catalog, api) = (Catalog::new(cluster.clone()), ApiId::new("a"));
     let method =
         |number: usize| keys::method(&api, &ResourceId::new(format!("r{number}")), Verb::Get);

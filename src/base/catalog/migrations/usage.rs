@@ -221,8 +221,7 @@ mod tests {
 
     #[tokio::test]
     async fn readers_and_backups_see_the_same_usage_before_and_after_the_return() {
-        let data = tempfile::tempdir().expect("a directory");
-        let catalog = Catalog::new(Cluster::start_alone(data.path()).await);
+        let catalog = Catalog::new(Cluster::start_alone().await);
         let quota = json!({"limit": 1000, "offset": 0, "period": "MONTH", "since": 0});
         let plan: UsagePlan =
             from_value(json!({"id": "p", "name": "p", "created": 0, "quota": quota}))

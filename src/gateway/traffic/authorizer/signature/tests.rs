@@ -35,7 +35,6 @@ struct Account {
     catalog: Catalog,
     now: Arc<AtomicU64>,
     cluster: Cluster,
-    _data: tempfile::TempDir,
 }
 
 fn credentials(id: &str, secret: &str) -> Credentials {
@@ -58,8 +57,7 @@ fn user(allowed: &str) -> User {
 
 impl Account {
     async fn new() -> Self {
-        let data = tempfile::tempdir().expect("a directory");
-        let cluster = Cluster::start_alone(data.path()).await;
+        let cluster = Cluster::start_alone().await;
         let catalog = Catalog::new(cluster.clone());
         let now = Arc::new(AtomicU64::new(NOW.unsigned_abs()));
         let told = Arc::clone(&now);
@@ -75,7 +73,7 @@ impl Account {
             is_active: true,
             expires: None,
         };
-        let account = Self { iam, catalog, now, cluster, _data: data };
+        let account = Self { iam, catalog, now, cluster };
         let secret = account.catalog.seal(ann().secret_access_key.as_bytes());
         let edit = Edit::new()
             .create(&keys::user("ann"), &user("execute-api:*"))
