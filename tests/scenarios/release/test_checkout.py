@@ -134,6 +134,15 @@ def test_a_run_that_would_fail_for_a_missing_program_does_not_start(checkout):
     assert checkout.run("tests/run --smoke", NODE="none").returncode == 0
 
 
+def test_a_run_ends_with_the_rust_tests_that_have_failed(checkout):
+    failure = "failures:\n---- a::b stdout ----\nleft: 1\ntest result: FAILED\n"
+    checkout.write("target/failure", f"running 1 test\n{failure}running 0 tests\n")
+    checkout.stand_in("tests/cargo", 'case "$*" in *--skip*) cat target/failure; exit 101 ;; esac')
+    done = checkout.run("tests/run")
+    assert done.returncode == 1
+    assert done.stderr == f"{failure}tests/run: failed: unit and cluster tests (in parallel)\n"
+
+
 def test_a_run_starts_with_what_it_will_skip_and_why(checkout):
     shutil.copy(ROOT / "tests/fetch-tools", checkout.root / "tests")
     programs = ["awk", "bash", "cat", "cc", "cut", "dirname", "env", "grep", "make", "mkdir"]
