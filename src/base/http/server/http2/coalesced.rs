@@ -11,7 +11,7 @@ use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use crate::event_loop::{Batched, Transport};
-use crate::http2::{Intake, Metered};
+use crate::http2::{Intake, MAX_PIECE, Metered};
 use crate::server::charges::{self, no_memory};
 
 /// The memory of the frames that wait for a client that does not read, in bytes.
@@ -24,6 +24,9 @@ pub(super) struct Coalesced<S> {
     intake: Intake,
     charge: Metered,
     is_blocked: Rc<Cell<bool>>,
+    /// The size of h2's write buffer if it has grown beyond a piece, in bytes. h2 encodes all heads
+    /// that are ready at once, and keeps the buffer for the life of the connection.
+    grown_buffer: usize,
 }
 
 impl<S: Transport> Coalesced<S> {
@@ -33,7 +36,7 @@ impl<S: Transport> Coalesced<S> {
         charge: Metered,
         is_blocked: Rc<Cell<bool>>,
     ) -> Self {
-        Self { stream: Batched::new(stream), intake, charge, is_blocked }
+        Self { stream: Batched::new(stream), intake, charge, is_blocked, grown_buffer: 0 }
     }
 
     fn charged<T>(&self, written: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
@@ -44,7 +47,8 @@ impl<S: Transport> Coalesced<S> {
     }
 
     fn charge(&self) -> io::Result<()> {
-        let held = self.intake.decoder.bytes() + if self.is_blocked.get() { BLOCKED } else { 0 };
+        let blocked = if self.is_blocked.get() { BLOCKED } else { 0 };
+        let held = self.intake.decoder.bytes() + self.grown_buffer + blocked;
         if self.charge.set(held) { Ok(()) } else { Err(no_memory()) }
     }
 }
@@ -75,7 +79,15 @@ impl<S: Transport> AsyncWrite for Coalesced<S> {
         task: &mut Context<'_>,
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        let written = self.stream.poll_append(task, slices);
+        let written = match slices.first() {
+            Some(buffer) if buffer.len() > MAX_PIECE => {
+                self.grown_buffer = self.grown_buffer.max(buffer.len().next_power_of_two());
+                self.charge()?;
+                // A copy of the whole buffer would double the memory.
+                self.stream.poll_append(task, &[IoSlice::new(&buffer[..MAX_PIECE])])
+            }
+            _ => self.stream.poll_append(task, slices),
+        };
         self.charged(written)
     }
 
@@ -131,5 +143,25 @@ mod tests {
             assert!(received == expected);
         };
         LocalSet::new().run_until(testing).await;
+    }
+
+    #[tokio::test]
+    async fn a_grown_write_buffer_is_charged_and_is_not_copied_whole() {
+        let (near, mut far) = duplex(1000);
+        let charge = Meter::new(Default::default(), 0).take(0).unwrap();
+        let mut stream = Coalesced::new(near, Intake::default(), charge, Rc::default());
+        let heads = Vec::from_iter(0..=u8::MAX).repeat(2400);
+        let mut unsent = &heads[..];
+        while let Some(written) = stream.write(unsent).now_or_never() {
+            unsent = &unsent[written.unwrap()..];
+        }
+        assert_eq!(heads.len() - unsent.len(), MAX_PIECE);
+        assert_eq!(stream.charge.bytes(), (1 << 20) + BLOCKED);
+
+        let mut received = vec![0; heads.len()];
+        let writing = async { stream.write_all(unsent).await.and(stream.flush().await) };
+        tokio::try_join!(writing, far.read_exact(&mut received)).unwrap();
+        assert!(received == heads);
+        assert_eq!(stream.charge.bytes(), 1 << 20);
     }
 }
