@@ -1,19 +1,24 @@
 //! Rollouts as a whole: nodes that believe to lead, operators and clients of AWS change one stage
 //! in any order, each with what it has read before.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use proptest::prelude::{Just, Strategy, any, prop_assert, prop_oneof, proptest};
 use proptest::test_runner::TestCaseError;
-use turnpike_catalog::{Edit, TestCatalog, keys};
+use turnpike_catalog::{Catalog, Edit, TestCatalog, keys};
+use turnpike_cluster::Cluster;
+use turnpike_http::client::Destinations;
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
-use turnpike_model::rest::{self, Canary, Deployment, Trial};
+use turnpike_model::rest::{self, Canary, Deployment, ROLLOUT_TAG, Trial, Verb};
+use turnpike_observe::clock::Clock;
 use turnpike_observe::side_figures::SideFigures;
 
+use crate::exchange::{Report, Traffic};
 use crate::judgement::Gathered;
 use crate::plan::Plan;
 use crate::rollout::{Action, Rollout, StageRollouts, State, key};
-use crate::rollouts::{Seen, edit};
+use crate::rollouts::{Rollouts, Seen, edit};
 use crate::stage::Stage;
 use crate::turn::{self, Order, Turn, Wish};
 
@@ -52,6 +57,22 @@ pub(crate) fn rollout(canary: Canary) -> Rollout {
     }
 }
 
+/// Creates four deployments, and a stage that serves one of them.
+fn create_stage(change: impl FnOnce(&mut rest::Stage)) -> Edit {
+    let edit = (0..4).fold(Edit::new(), |edit, id| {
+        let id = DeploymentId::new(id.to_string());
+        let deployment = Deployment { id: id.clone(), description: None, created: 0 };
+        edit.create(&keys::deployment(&ApiId::new(API), &id), &deployment)
+    });
+    let mut stage: rest::Stage = serde_json::from_value(serde_json::json!({
+        "name": STAGE, "deployment": "1", "created": 0, "updated": 0, "variables": {},
+        "cache_cluster_enabled": false, "method_settings": {}, "tracing_enabled": false, "tags": {},
+    }))
+    .expect("a stage");
+    change(&mut stage);
+    edit.create(&keys::stage(&ApiId::new(API), &stage.name), &stage)
+}
+
 /// What one of those that change the stage does.
 #[derive(Clone, Copy, Debug)]
 enum Step {
@@ -85,18 +106,7 @@ impl World {
             seen: [Seen::default(), Seen::default()],
             now: 1,
         };
-        let edit = (0..4).fold(Edit::new(), |edit, id| {
-            let id = DeploymentId::new(id.to_string());
-            let deployment = Deployment { id: id.clone(), description: None, created: 0 };
-            edit.create(&keys::deployment(&ApiId::new(API), &id), &deployment)
-        });
-        let stage: rest::Stage = serde_json::from_value(serde_json::json!({
-            "name": STAGE, "deployment": "1", "created": 0, "updated": 0, "variables": {},
-            "cache_cluster_enabled": false, "method_settings": {}, "tracing_enabled": false, "tags": {},
-        }))
-        .expect("a stage");
-        let edit = edit.create(&keys::stage(&ApiId::new(API), &stage.name), &stage);
-        assert!(world.commit(edit));
+        assert!(world.commit(create_stage(|_| {})));
         world.look(0);
         world.look(1);
         world
@@ -288,4 +298,36 @@ fn a_canary_that_fails_is_rolled_back_before_its_time_is_over() {
         world.read().rollouts().latest().map(|latest| latest.state),
         Some(State::RolledBack)
     );
+}
+
+/// A data plane that has served no request.
+struct NoTraffic;
+
+impl Traffic for NoTraffic {
+    fn report(&self, _: &ApiId, _: &StageName) -> Option<Report> {
+        None
+    }
+
+    fn has_traffic(&self, _: (&ApiId, &StageName), _: (Verb, &str), _: Duration) -> bool {
+        false
+    }
+}
+
+#[tokio::test]
+async fn an_order_begins_the_rollout_that_the_leader_has_not_noticed_yet() {
+    let cluster = Cluster::start_alone().await;
+    let catalog = Catalog::new(cluster.clone());
+    let waiting = create_stage(|stage| {
+        stage.tags.insert(ROLLOUT_TAG.to_owned(), "steps=5/50".to_owned());
+        stage.canary = Some(canary("2", 0.0, 0));
+    });
+    catalog.commit(waiting).await.expect("a stage");
+    // No conductor runs, so only the order can begin the rollout.
+    let rollouts =
+        Rollouts::new(catalog, cluster, Clock::system(), Arc::new(NoTraffic), Destinations::any());
+    let (api, stage) = (ApiId::new(API), StageName::new(STAGE));
+    rollouts.obey(&api, &stage, Order::Set(25.0), "a test".to_owned()).await.expect("obeyed");
+    let standing = rollouts.standing(&api, &stage).await.expect("a stage");
+    assert_eq!(standing.rollouts.open().map(|open| open.state), Some(State::Running));
+    assert_eq!(standing.canary.map(|canary| canary.percent_traffic), Some(25.0));
 }
