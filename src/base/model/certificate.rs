@@ -53,7 +53,7 @@ pub struct CertificateRequest {
     pub problem: Option<String>,
     /// How the request has ended, if there will be no further attempt.
     pub end: Option<RequestEnd>,
-    /// The state of renewal information. If an older node drops it, the authority is asked again.
+    /// The state of renewal information. If it is missing, the authority is asked again.
     #[serde(default)]
     pub renewal: Renewal,
 }

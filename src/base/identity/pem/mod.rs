@@ -3,7 +3,7 @@
 //! PEM is ASCII, so the reader drops NUL and non-ASCII bytes instead of guessing an encoding. That
 //! covers UTF-16, byte-order marks, and concatenations of files with different encodings. Line
 //! structure is ignored too. Whatever is stored must be written again with [`write_certificates`]
-//! or [`write_key`], because clients and older nodes have strict readers.
+//! or [`write_key`], because clients have strict readers.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;

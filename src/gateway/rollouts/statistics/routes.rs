@@ -51,8 +51,8 @@ pub struct RouteFinding {
     pub route: String,
     /// The criterion; none for a slowdown.
     pub criterion: Option<Criterion>,
-    /// Whether a class of outcomes was compared. `criterion` then only tells earlier releases that
-    /// the values are rates.
+    /// Whether a class of outcomes was compared. `criterion` then only says that the values are
+    /// rates.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_shift: bool,
     /// The kind of fault, such as `lost route`.

@@ -46,7 +46,7 @@ pub struct Connection {
 }
 
 /// What another node needs to run `$disconnect` for a connection whose own node is dead. Secrets
-/// are left out, and who has signed the handshake: nodes of earlier releases can't read that.
+/// are left out, and so is the signer of the handshake.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ConnectionRecord {
     id: ConnectionId,
@@ -62,7 +62,7 @@ pub struct ConnectionRecord {
 }
 
 /// The authorizer's result. Its policy is left out: it was evaluated on the connection's own node.
-/// Null values of the context are left out as well: nodes of earlier releases can't read them.
+/// Null values of the context are left out as well.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct AuthorizedRecord {
     principal: String,
