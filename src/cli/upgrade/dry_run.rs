@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use super::findings::{Cause, Findings, Severity, Subject};
 use super::inventory::Inventory;
 use turnpike_catalog::keys;
-use turnpike_catalog::migrations::{BEFORE_THE_UPGRADE, Change};
+use turnpike_catalog::migrations::{Change, before_the_upgrade};
 use turnpike_model::closure::ClosedRequests;
 use turnpike_model::id::{ApiId, is_url_id};
 use turnpike_model::waf::{Kind, parse_arn};
@@ -71,7 +71,7 @@ fn add_closed_routes(inventory: &Inventory, findings: &mut Findings) -> anyhow::
                     closure.requests.as_str(),
                     closure.reason
                 ),
-                remedy: format!("{} {BEFORE_THE_UPGRADE}", closure.remedy),
+                remedy: format!("{} {}", closure.remedy, before_the_upgrade(served.api.as_str())),
             };
             if is_url_id(served.api.as_str()) {
                 findings.add(

@@ -6,6 +6,7 @@ use serde_json::{Map, Value, json};
 use crate::stack::{Output, Stack};
 use crate::template::parameters::Parameter;
 use crate::template::{Lookup, MASK, Scope, UNKNOWN, format_error, members, scalar};
+use turnpike_catalog::migrations::StackFormat;
 use turnpike_control::wire::{Error, tag_list};
 use turnpike_model::java::in_map_order;
 use turnpike_model::rest::Strings;
@@ -18,6 +19,7 @@ const MAX_EXPORT_NAME: usize = 255;
 #[serde(default)]
 pub(crate) struct Definition {
     pub(crate) id: String,
+    pub(crate) format: StackFormat,
     /// The template as it was written.
     pub(crate) original: String,
     /// The template after its transforms.

@@ -153,6 +153,7 @@ impl Wanted {
         // Mappings can make values deeper than the template is, and they have to be read again.
         [&properties, &policies].into_iter().try_for_each(check_size)?;
         let instance = Instance { properties, policies, secrets, ..Instance::default() };
+        let instance = definition.format.convert(&kind, instance).map_err(|_| Error::internal())?;
         Ok(Self { kind, shape, instance, has_secret_policy: hidden.any() })
     }
 

@@ -12,6 +12,7 @@ use crate::template::parameters::{self, Given, Parameter};
 use crate::template::{Lookup, Secrets, format_error, parse, structure};
 use crate::transforms::{Calls, Transformer};
 use crate::{Stacks, examine, exports, notifications};
+use turnpike_catalog::migrations::StackFormat;
 use turnpike_control::wire::Error;
 use turnpike_control::wire::aws_json::told;
 use turnpike_model::rest::Strings;
@@ -69,6 +70,7 @@ impl Preparation<'_> {
         parameters::keep_secrets(&mut template, &proposal.parameters, &before.parameters);
         let mut definition = Definition {
             id: new_id(),
+            format: StackFormat::CURRENT,
             parameters: parameters::bind(&template, &proposal.parameters, &before.parameters)?,
             tags: proposal.tags.unwrap_or_else(|| before.tags.clone()),
             notifications: proposal.notifications.unwrap_or_else(|| before.notifications.clone()),

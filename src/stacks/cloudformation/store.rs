@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use crate::definition::Definition;
 use crate::stack::{Event, Link, Output, Resource, Stack, last_part};
-use turnpike_catalog::migrations::convert_stack_document;
+use turnpike_catalog::migrations::convert_stack_resource;
 use turnpike_catalog::{Catalog, Document, Edit, Key, Prefix, Sealed, Stored, keys};
 use turnpike_control::wire::Error;
 use turnpike_model::arn;
@@ -143,32 +143,13 @@ impl Store {
         self.get(key)?.map(|found| self.unseal(&found.value)).transpose()
     }
 
-    /// Opens a definition or a resource, and converts it to the current format.
-    fn converted<'a, T: DeserializeOwned>(
-        &self,
-        prefix: &Prefix<Sealed>,
-        sealed: &Sealed,
-        definitions: impl FnOnce() -> &'a [Value],
-    ) -> Result<T, Error> {
-        let mut document = self.unseal(sealed)?;
-        convert_stack_document(prefix.as_str(), &mut document, definitions);
-        serde_json::from_value(document).map_err(|error| {
-            // The error's own message may quote a secret.
-            tracing::error!(prefix = prefix.as_str(), kind = ?error.classify(), "a stack is damaged");
-            Error::internal()
-        })
-    }
-
     /// One of a stack's definitions, or of its change sets.
     pub(crate) fn find_definition(
         &self,
         stack: &Stack,
         id: &str,
     ) -> Result<Option<Definition>, Error> {
-        let prefix = stack.definitions();
-        self.get(&prefix.key(id))?
-            .map(|found| self.converted(&prefix, &found.value, || &[]))
-            .transpose()
+        self.open(&stack.definitions().key(id))
     }
 
     /// Empty for a stack that is in review or deleted.
@@ -194,8 +175,16 @@ impl Store {
             let opened = ids.map(|id| self.open(&stack.definitions().key(id)).ok().flatten());
             opened.collect::<Option<Vec<Value>>>().unwrap_or_default()
         });
-        let prefix = stack.resources();
-        sealed.iter().map(|it| self.converted(&prefix, it, || &definitions[..])).collect()
+        let open = |sealed: &Sealed| {
+            let mut resource = self.unseal(sealed)?;
+            convert_stack_resource(&mut resource, || &definitions[..]);
+            serde_json::from_value(resource).map_err(|error| {
+                // The error's own message may quote a secret.
+                tracing::error!(stack = stack.arn, kind = ?error.classify(), "a stack is damaged");
+                Error::internal()
+            })
+        };
+        sealed.iter().map(open).collect()
     }
 
     pub(crate) fn outputs(&self, stack: &Stack) -> Result<Vec<Output>, Error> {

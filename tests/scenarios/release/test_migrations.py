@@ -139,6 +139,14 @@ class OldApis:
     def deploy(self):
         self.node.client().create_deployment(restApiId=self.rest, stageName="prod")
 
+    def hide_with(self, template):
+        client = self.node.client()
+        resources = client.get_resources(restApiId=self.rest)["items"]
+        (hidden,) = (it["id"] for it in resources if it["path"] == "/hidden")
+        method = {"restApiId": self.rest, "resourceId": hidden, "httpMethod": "GET"}
+        templates = {"application/json": template}
+        client.put_integration_response(**method, statusCode="200", responseTemplates=templates)
+
     def get(self, path, node=None):
         return fetch((node or self.node).url(self.rest, "prod", path))
 
@@ -291,7 +299,10 @@ def test_the_remedy_before_the_upgrade_keeps_routes_open_and_bodies_hidden(world
             node.client().tag_resource(resourceArn=arn(path), tags={TAG: "0.3"})
         old.deploy()
         old.http.call("update_api", Description="reviewed")
-        assert "closed-routes" not in check(node, status=0)
+        found = check(node, status=3)
+        assert "closed-routes" not in found and set(found["empty-templates"]) == {old.rest}
+        old.hide_with("##")
+        assert "empty-templates" not in check(node, status=0)
         restart(node, BINARY)
         assert 503 not in old.statuses().values()
         assert (old.get("/hidden").status, old.get("/hidden").body) == (200, b"")
@@ -361,6 +372,41 @@ def test_the_rollback_of_a_corrected_stack_keeps_the_conversions(backend, tmp_pa
             assert (response.status, response.body) == (200, b"")
             tags = client.get_usage_plan(usagePlanId=ids["Plan"])["tags"]
             assert tags["turnpike:rate-limit-headers"] == "on" and "rate-limit-headers" not in tags
+
+
+def labeled_stack(**more):
+    """A plan with a label whose name is a former tag, and whose value is computed."""
+    label = {"Key": "availability", "Value": ref("Tier")}
+    setting = {"Key": "turnpike:availability", "Value": "prefer-serving"}
+    resources = {
+        "Labeled": resource("ApiGateway::UsagePlan", Tags=[label], **more),
+        "Serving": resource("ApiGateway::UsagePlan", Tags=[setting]),
+    }
+    return {"Parameters": {"Tier": {"Type": "String", "Default": "gold"}}, "Resources": resources}
+
+
+@pytest.mark.parametrize(
+    "creator", [pytest.param(PREVIOUS, marks=needs_previous), BINARY], ids=["old", "new"]
+)
+def test_a_computed_label_of_a_stack_keeps_its_name(creator, tmp_path):
+    with start(tmp_path, creator) as (node,):
+        stack = Stack(node).create(labeled_stack())
+        restart(node, BINARY)
+        changed = labeled_stack(Description="changed")
+        broken = changed | {"Resources": changed["Resources"] | {"Failure": failing("Labeled")}}
+        for template, end in [(broken, "UPDATE_ROLLBACK_COMPLETE"), (changed, "UPDATE_COMPLETE")]:
+            stack.update(template, ends=end)
+            tags = node.client().get_usage_plan(usagePlanId=stack.ids()["Labeled"])["tags"]
+            assert tags["availability"] == "gold" and "turnpike:availability" not in tags
+
+
+def test_the_rollback_of_a_new_stack_restores_its_empty_template(node, backend):
+    resources = lambda template: old_stack(backend, template, "UriPath", "label")
+    stack, hiding = Stack(node).create({"Resources": resources("")}), resources("##")
+    broken = {"Resources": hiding | {"Failure": failing(*hiding)}}
+    stack.update(broken, ends="UPDATE_ROLLBACK_COMPLETE")
+    node.client().create_deployment(restApiId=stack.ids()["Api"], stageName="prod")
+    assert fetch(node.url(stack.ids()["Api"], "prod", "/")).json()["path"] == "/echo"
 
 
 def test_former_tag_names_are_rejected(node):

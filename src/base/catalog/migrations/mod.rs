@@ -41,8 +41,8 @@ use serde_json::Value;
 pub use evidence::Evidence;
 use kinds::Kind;
 pub(crate) use reading::KnownOrigins;
-pub use routes::{BEFORE_THE_UPGRADE, keep_hidden_bodies};
-pub use stacks::{check_stack_tags, convert_stack_document};
+pub use routes::before_the_upgrade;
+pub use stacks::{StackFormat, check_stack_tags, convert_stack_resource};
 pub use tags::{check_added_tag, check_removed_tag, tag_in_response};
 pub use versions::Origins;
 use versions::{ApiHead, Version};
@@ -82,7 +82,7 @@ impl Progress {
 pub struct Change {
     /// The name in the output of `turnpike upgrade check`.
     pub name: &'static str,
-    /// Whether some callers fail until the operator acts.
+    /// Whether some callers fail, or the next run of a template can let someone in, until the operator acts.
     pub needs_action: bool,
     /// What changes.
     pub message: &'static str,

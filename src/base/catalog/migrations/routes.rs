@@ -10,21 +10,15 @@ use super::{Change, Changes, each_mut};
 use turnpike_model::closure::{ClosedRequests, Closure};
 use turnpike_model::http::{DEFAULT, Protocol, TRANSFER_MODE_TAG};
 use turnpike_model::id::is_url_id;
-use turnpike_model::json::{items, text};
-
-/// How to keep routes from being closed while 0.5.0 still runs. A later version than `0.3` would show
-/// the bodies that an API's empty templates hide.
-pub const BEFORE_THE_UPGRADE: &str = "To avoid the outage, do that while 0.5.0 runs. First give a function \
-    the tag turnpike:behavior-version=0.5. Give an API the value 0.3 instead, and the transfer mode STREAM \
-    where the finding transfer-modes lists it.";
+use turnpike_model::json::{items, members, text};
 
 static EMPTY_TEMPLATES: Change = Change {
     name: "empty-templates",
-    needs_action: false,
+    needs_action: true,
     message: "An empty response template hid the backend's body in these APIs. It becomes ##, which \
               still does. A new empty template passes the body to callers, as at AWS.",
     remedy: "Replace the empty template with ## in the documents, stacks and scripts that define \
-             these APIs, preferably before the upgrade. Otherwise, their next run shows the body.",
+             these APIs, and run them. After the upgrade, an unchanged one would show the body.",
 };
 static STREAMING: Change = Change {
     name: "transfer-modes",
@@ -190,7 +184,8 @@ pub(super) fn convert_deployment(snapshot: &mut Value, api: &ApiHead, version: V
         );
         let is_public_any =
             (key == DEFAULT || key.starts_with("ANY ")) && route["authorization"] == "NONE";
-        add_if(api.cors.is_some() && is_public_any, &mut with_preflights);
+        let takes_preflights = is_public_any && !has_rest_features(route, integration);
+        add_if(api.cors.is_some() && takes_preflights, &mut with_preflights);
     }
     let affected = [
         (CERTIFICATES, with_certificates),
@@ -198,6 +193,16 @@ pub(super) fn convert_deployment(snapshot: &mut Value, api: &ApiHead, version: V
         (PREFLIGHTS, with_preflights),
     ];
     close(snapshot, version, affected);
+}
+
+/// Whether a route would reject a preflight request, which the gateway therefore still answers.
+fn has_rest_features(route: &Value, integration: &Value) -> bool {
+    const IN_PATH: &str = "route.request.path.";
+    let mut parameters = members(&route["request_parameters"]);
+    route["api_key_required"] == true
+        || parameters.any(|(name, is_required)| is_required == true && !name.starts_with(IN_PATH))
+        || members(&route["request_models"]).next().is_some()
+        || matches!(text(&integration["kind"]), "HTTP" | "AWS" | "MOCK")
 }
 
 fn is_function(integration: &Value) -> bool {
@@ -225,9 +230,13 @@ fn close<const N: usize>(
     all: [(Reason, BTreeSet<String>); N],
 ) {
     let reopening = match is_url_id(text(&snapshot["api"]["id"])) {
-        true => "Then call UpdateFunctionUrlConfig, which needs no other change.",
+        true => {
+            "Then call UpdateFunctionUrlConfig, with the Qualifier of an alias's URL. The call needs no \
+             other change."
+        }
         false => {
-            "Then deploy the API again. For a stage that deploys automatically, change the API's description."
+            "Then deploy the API again. For a stage that deploys automatically, change the API's \
+             description. If that starts a rollout, end it with `turnpike canary promote`."
         }
     };
     let mut closures = Vec::new();
@@ -242,24 +251,18 @@ fn close<const N: usize>(
     }
 }
 
-/// Keeps `##` where a stack's rollback would put an empty response template back. The stack's previous
-/// definition may be from a release in which that template hid the body. The JSON parser limits the depth.
-pub fn keep_hidden_bodies(restored: &mut Value, replaced: &Value) {
-    let Some(members) = restored.as_object_mut() else {
-        for (item, other) in each_mut(Some(restored)).into_iter().zip(items(replaced)) {
-            keep_hidden_bodies(item, other);
+/// How to keep the routes of an API or a function URL from being closed. A later version than `0.3`
+/// would show the bodies that an API's empty templates hide.
+pub fn before_the_upgrade(api: &str) -> &'static str {
+    match is_url_id(api) {
+        true => {
+            "To avoid the outage, do all that on 0.5.0, after you have given the function the tag \
+             turnpike:behavior-version=0.5."
         }
-        return;
-    };
-    for (name, member) in members {
-        if !name.eq_ignore_ascii_case("responseTemplates") {
-            keep_hidden_bodies(member, &replaced[name]);
-        } else if let Some(templates) = member.as_object_mut() {
-            for (kind, template) in templates {
-                if text(template).is_empty() && replaced[name][kind] == "##" {
-                    *template = "##".into();
-                }
-            }
+        false => {
+            "To avoid the outage, do all that on 0.5.0, after you have given the API the tag \
+             turnpike:behavior-version=0.3, and the transfer mode STREAM where the finding \
+             transfer-modes lists it."
         }
     }
 }

@@ -12,6 +12,13 @@ static SIGN_UP: Change = Change {
     remedy: "Review the portal's customers. To keep it open, set its provider again before the \
              upgrade, or run `turnpike portal settings ID --open-sign-up true` afterward.",
 };
+static STAYS_OPEN: Change = Change {
+    name: "open-sign-up",
+    needs_action: false,
+    message: "These portals stay open to everyone at their OpenID provider. If 0.3.0 created one, that \
+              may still be its default instead of your choice.",
+    remedy: "To admit only invited customers, run `turnpike portal settings ID --open-sign-up false`.",
+};
 
 /// Closes the sign-up of a portal that has it only because that was the default of 0.3.0.
 pub(super) fn convert_shop(shop: &mut Value, changes: &mut Changes) {
@@ -27,6 +34,9 @@ pub(super) fn convert_shop(shop: &mut Value, changes: &mut Changes) {
         settings["open_sign_up"] = false.into();
         // Naming a user pool is a decision to admit its users.
         settings["admits_user_pool"] = true.into();
+    } else {
+        // A default that a later release has stored looks like the owner's choice.
+        changes.push((&STAYS_OPEN, "open sign-up".to_owned()));
     }
 }
 

@@ -1,48 +1,77 @@
-//! Converts the resources and the definitions of stacks.
+//! Converts the resources of stacks, and what their definitions evaluate to.
 //!
-//! Both kinds of documents are sealed, so the stack engine converts them after it has opened them.
+//! These documents are sealed, so the stack engine converts them after it has opened them.
 //!
 //! - A resource of 0.2.0 does not record its secrets, and gets assumed ones.
 //! - A resource records the tags that were last applied, and an update removes those that the new
 //!   template lacks. The record must therefore have the names that the resource itself now has.
 //! - A rollback applies the previous definition again, so its tags and labels need the current names too.
-//!   The template as it was written stays unchanged.
+//!   Only a tag's value shows whether it is a setting, so a definition is converted after its evaluation.
 //!
-//! [`check_stack_tags`] rejects the same tags in a new template, which is thus never converted.
+//! A definition in the current [`StackFormat`] is never converted. [`check_stack_tags`] rejects its
+//! former tags instead.
 
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use turnpike_model::json::{children, items, items_mut, members, scalar, text};
-use turnpike_model::tags::{PREFER_SERVING, TagHolder};
+use turnpike_model::tags::TagHolder;
 
 use super::tags::{BEHAVIOR_TAG, successor};
-use super::web_acls;
+use super::{each_mut, web_acls};
 
 /// The member with the value of a tag in an OpenAPI document, where SAM puts an HTTP API's tags.
 const OPENAPI_VALUE: &str = "x-amazon-apigateway-tag-value";
 
-/// The former names that users may have as labels of their own, each with the value that acts.
-const AMBIGUOUS: [(&str, &str); 2] = [("availability", PREFER_SERVING), ("tracing", "active")];
+/// The format of a stack's definition. Releases before 0.6.0 stored none, and get the default.
+#[derive(Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
+pub struct StackFormat(u32);
 
-/// Converts an opened document of a stack. `key` may lack the document's own name.
+impl StackFormat {
+    /// The format of new definitions.
+    pub const CURRENT: Self = Self(1);
+
+    /// Converts the instance to which a resource of a definition in this format has been evaluated.
+    pub fn convert<T>(self, kind: &str, instance: T) -> serde_json::Result<T>
+    where
+        T: Serialize + DeserializeOwned,
+    {
+        if self == Self::CURRENT {
+            return Ok(instance);
+        }
+        let mut instance = serde_json::to_value(instance)?;
+        convert_tags(kind, &mut instance);
+        if kind.starts_with("AWS::WAFv2::") {
+            web_acls::respell(&mut instance["properties"], &mut Vec::new());
+        }
+        serde_json::from_value(instance)
+    }
+
+    /// Converts the properties that a rollback restores from a definition in this format. An empty
+    /// response template may have hidden the body when it was deployed, so it does not replace `##`.
+    pub fn convert_rollback(self, restored: &mut Value, replaced: &Value) {
+        if self != Self::CURRENT {
+            keep_hidden_bodies(restored, replaced);
+        }
+    }
+}
+
+/// Converts the opened document of a stack's resource.
 ///
 /// `definitions` returns the stack's current and previous definitions. It is called only for a
 /// resource without recorded secrets, whose properties stay visible if no definition has a secret.
-pub fn convert_stack_document<'a>(
-    key: &str,
-    document: &mut Value,
-    definitions: impl FnOnce() -> &'a [Value],
-) {
-    match key.split('/').collect::<Vec<_>>()[..] {
-        ["stacks", _, "sealed", "resources", _] => {
-            if instances(document).any(|instance| instance["secrets"].is_null()) {
-                let all = definitions();
-                assume_secrets(document, all.is_empty() || all.iter().any(may_have_secrets));
-            }
-            let kind = text(&document["kind"]).to_owned();
-            instances(document).for_each(|instance| convert_instance(&kind, instance));
+pub fn convert_stack_resource<'a>(resource: &mut Value, definitions: impl FnOnce() -> &'a [Value]) {
+    if instances(resource).any(|instance| instance["secrets"].is_null()) {
+        let all = definitions();
+        assume_secrets(resource, all.is_empty() || all.iter().any(may_have_secrets));
+    }
+    let kind = text(&resource["kind"]).to_owned();
+    for instance in instances(resource) {
+        // A template that only switches to the new names would otherwise be rejected as unchanged, and
+        // the stack would keep showing the old template. The forced update has nothing to change.
+        if convert_tags(&kind, instance) && instance["attempted"].is_null() {
+            instance["attempted"] = instance["properties"].clone();
         }
-        ["stacks", _, "sealed", "definitions", _] => convert_definition(document),
-        _ => {}
     }
 }
 
@@ -102,18 +131,15 @@ fn may_have_secrets(definition: &Value) -> bool {
         || resources.any(|resource| secret_attribute(text(&resource["Type"])).is_some())
 }
 
-fn convert_instance(kind: &str, instance: &mut Value) {
-    let Some(mut tags) = StackTags::of(kind, &instance["properties"]) else { return };
+/// Converts the tags of an instance. Returns whether its properties have changed.
+fn convert_tags(kind: &str, instance: &mut Value) -> bool {
+    let Some(mut tags) = StackTags::of(kind, &instance["properties"]) else { return false };
     for name in ["properties", "attempted"] {
         if let Some(properties) = instance.get_mut(name) {
             tags.convert_properties(properties);
         }
     }
-    // A template that only switches to the new names would otherwise be rejected as unchanged, and
-    // the stack would keep showing the old template. The forced update has nothing to change.
-    if !tags.changes.is_empty() && instance["attempted"].is_null() {
-        instance["attempted"] = instance["properties"].clone();
-    }
+    let has_changed = !tags.changes.is_empty();
     if let Some(Value::Object(secrets)) = instance.pointer_mut("/secrets/Tags") {
         for (key, fate) in &tags.changes {
             if let TagFate::Renamed(name) = fate
@@ -127,36 +153,27 @@ fn convert_instance(kind: &str, instance: &mut Value) {
     if let Some(before) = instance.pointer_mut("/attributes/Before/tags") {
         tags.convert(before);
     }
+    has_changed
 }
 
-fn convert_definition(definition: &mut Value) {
-    let is_mentioned = |word: &str| {
-        let mut given = items(&definition["parameters"]).iter().flat_map(children);
-        text(&definition["original"]).contains(word) || given.any(|value| value == word)
-    };
-    let labels = AMBIGUOUS.iter().filter(|(_, acting)| !is_mentioned(acting));
-    let labels: Vec<&str> = labels.map(|(name, _)| *name).collect();
-    let mut stack_tags = definition["tags"].clone();
-    let Some(Value::Object(resources)) = definition.pointer_mut("/template/Resources") else {
+/// The JSON parser limits the depth of this recursion.
+fn keep_hidden_bodies(restored: &mut Value, replaced: &Value) {
+    let Some(members) = restored.as_object_mut() else {
+        for (item, other) in each_mut(Some(restored)).into_iter().zip(items(replaced)) {
+            keep_hidden_bodies(item, other);
+        }
         return;
     };
-    for resource in resources.values_mut() {
-        if text(&resource["Type"]).starts_with("AWS::WAFv2::") {
-            web_acls::respell(resource, &mut Vec::new());
+    for (name, member) in members {
+        if !name.eq_ignore_ascii_case("responseTemplates") {
+            keep_hidden_bodies(member, &replaced[name]);
+        } else if let Some(templates) = member.as_object_mut() {
+            for (kind, template) in templates {
+                if text(template).is_empty() && replaced[name][kind] == "##" {
+                    *template = "##".into();
+                }
+            }
         }
-        let kind = text(&resource["Type"]);
-        let Some(mut tags) = StackTags::of(kind, &resource["Properties"]) else { continue };
-        // The stack gives its own tags to every resource that has the property `Tags`.
-        if kind != "AWS::ApiGateway::Deployment" {
-            tags.convert(&mut stack_tags);
-        }
-        tags.labels.clone_from(&labels);
-        if let Some(properties) = resource.get_mut("Properties") {
-            tags.convert_properties(properties);
-        }
-    }
-    if stack_tags.is_object() {
-        definition["tags"] = stack_tags;
     }
 }
 
@@ -167,13 +184,11 @@ enum TagFate {
     Removed,
 }
 
-/// Converts the tags of one resource, whether they are evaluated or still have expressions.
+/// Converts the evaluated tags of one resource.
 struct StackTags {
     /// The kinds of resources that it may be. A stage of V2 does not name its API's protocol.
     holders: &'static [TagHolder],
     has_behavior: bool,
-    /// The [`AMBIGUOUS`] names whose acting value occurs nowhere in the definition.
-    labels: Vec<&'static str>,
     /// The keys that were found so far.
     changes: Vec<(String, TagFate)>,
 }
@@ -198,7 +213,7 @@ impl StackTags {
             "AWS::ApiGatewayV2::PortalProduct" => (&[TagHolder::Product], false),
             _ => return None,
         };
-        Some(Self { holders, has_behavior, labels: Vec::new(), changes: Vec::new() })
+        Some(Self { holders, has_behavior, changes: Vec::new() })
     }
 
     fn convert_properties(&mut self, properties: &mut Value) {
@@ -213,9 +228,7 @@ impl StackTags {
 
     /// Converts a list or a map of tags. The current name overrides the former one.
     fn convert(&mut self, tags: &mut Value) {
-        if let Some(condition) = tags.get_mut("Fn::If") {
-            items_mut(condition).iter_mut().skip(1).for_each(|branch| self.convert(branch));
-        } else if let Value::Array(all) = tags {
+        if let Value::Array(all) = tags {
             let keys: Vec<Value> = all.iter().map(|tag| tag[key_member(tag)].clone()).collect();
             all.retain_mut(|tag| self.convert_item(tag, &keys));
         } else if let Value::Object(all) = tags {
@@ -230,14 +243,6 @@ impl StackTags {
 
     /// Converts an item of a list that has these `keys`. Returns whether the item stays.
     fn convert_item(&mut self, tag: &mut Value, keys: &[Value]) -> bool {
-        if let Some(condition) = tag.get_mut("Fn::If") {
-            for branch in items_mut(condition).iter_mut().skip(1) {
-                if !self.convert_item(branch, keys) {
-                    *branch = json!({"Ref": "AWS::NoValue"});
-                }
-            }
-            return true;
-        }
         let member = key_member(tag);
         let Some(value) = tag.get("Value").or(tag.get(OPENAPI_VALUE)) else { return true };
         match self.fate(text(&tag[member]), value) {
@@ -256,11 +261,7 @@ impl StackTags {
             TagFate::Removed
         } else {
             let tag = self.holders.iter().find_map(|holder| successor(*holder, key))?;
-            let is_valid = match scalar(value).filter(|it| !it.contains("{{resolve:")) {
-                Some(value) => tag.accepts(&value),
-                None => !self.labels.contains(&key),
-            };
-            is_valid.then_some(TagFate::Renamed(tag.name))?
+            tag.accepts(&scalar(value)?).then_some(TagFate::Renamed(tag.name))?
         };
         self.changes.push((key.to_owned(), fate));
         Some(fate)
@@ -276,18 +277,21 @@ fn key_member(tag: &Value) -> &'static str {
 mod tests {
     use super::*;
 
-    const RESOURCE: &str = "stacks/a/sealed/resources/Own";
-    const DEFINITION: &str = "stacks/a/sealed/definitions/d";
     const PLAN: &str = "AWS::ApiGateway::UsagePlan";
     const HTTP_API: &str = "AWS::ApiGatewayV2::Api";
 
-    /// Converts a document, and checks that a second conversion changes nothing.
-    fn converted(key: &str, mut document: Value) -> Value {
-        convert_stack_document(key, &mut document, || &[]);
-        let mut again = document.clone();
-        convert_stack_document(key, &mut again, || &[]);
-        assert_eq!(again, document);
-        document
+    /// Converts a resource, and checks that a second conversion changes nothing.
+    fn converted(mut resource: Value) -> Value {
+        convert_stack_resource(&mut resource, || &[]);
+        let mut again = resource.clone();
+        convert_stack_resource(&mut again, || &[]);
+        assert_eq!(again, resource);
+        resource
+    }
+
+    /// The properties that a definition in this format wants, if it evaluates to these.
+    fn wanted(format: StackFormat, kind: &str, properties: &Value) -> Value {
+        format.convert(kind, json!({"properties": properties})).expect(kind)["properties"].take()
     }
 
     fn listed(tags: &[(&str, &str)]) -> Value {
@@ -298,25 +302,6 @@ mod tests {
     fn resource(kind: &str, properties: &Value, attempted: Option<&Value>) -> Value {
         let instance = json!({"properties": properties, "attempted": attempted, "secrets": false});
         json!({"kind": kind, "current": instance, "replaced": null, "obsolete": [instance]})
-    }
-
-    fn definition(kind: &str, properties: &Value) -> Value {
-        json!({"template": {"Resources": {"Own": {"Type": kind, "Properties": properties}}}})
-    }
-
-    #[test]
-    fn only_resources_and_definitions_are_convertible() {
-        let properties = listed(&[("token-holders", "5")]);
-        let documents = [
-            (RESOURCE, resource(PLAN, &properties, None)),
-            (DEFINITION, definition(PLAN, &properties)),
-        ];
-        for (own_key, old) in documents {
-            assert_ne!(converted(own_key, old.clone()), old);
-            for key in ["stacks/a/sealed/own/outputs", "stacks/a/changesets/resources", "apis/a"] {
-                assert_eq!(converted(key, old.clone()), old, "{key}");
-            }
-        }
     }
 
     #[test]
@@ -343,9 +328,10 @@ mod tests {
         ];
         for (kind, old, new) in rows {
             let expected = resource(kind, &new, Some(&new));
-            assert_eq!(converted(RESOURCE, resource(kind, &old, None)), expected);
-            assert_eq!(converted(RESOURCE, resource(kind, &old, Some(&old))), expected);
-            assert_eq!(converted(DEFINITION, definition(kind, &old)), definition(kind, &new));
+            assert_eq!(converted(resource(kind, &old, None)), expected);
+            assert_eq!(converted(resource(kind, &old, Some(&old))), expected);
+            assert_eq!(wanted(StackFormat::default(), kind, &old), new);
+            assert_eq!(wanted(StackFormat::CURRENT, kind, &old), old);
             assert!(check_stack_tags(kind, &old).is_err(), "{old}");
             assert_eq!(check_stack_tags(kind, &new), Ok(()));
         }
@@ -364,47 +350,20 @@ mod tests {
             (HTTP_API, Value::Null),
         ];
         for (kind, properties) in rows {
-            let (resource, definition) =
-                (resource(kind, &properties, None), definition(kind, &properties));
-            assert_eq!(converted(RESOURCE, resource.clone()), resource);
-            assert_eq!(converted(DEFINITION, definition.clone()), definition);
+            let resource = resource(kind, &properties, None);
+            assert_eq!(converted(resource.clone()), resource);
+            assert_eq!(wanted(StackFormat::default(), kind, &properties), properties);
             assert_eq!(check_stack_tags(kind, &properties), Ok(()));
         }
     }
 
     #[test]
-    fn expressions_are_converted_without_evaluating_them() {
-        let computed = |key| json!({"Key": key, "Value": {"Ref": "Given"}});
-        let nothing = json!({"Ref": "AWS::NoValue"});
-        let either = |value: Value| json!({"Fn::If": ["Wanted", value, nothing]});
-        let rows = [
-            (
-                PLAN,
-                either(json!([computed("token-holders")])),
-                either(json!([computed("turnpike:token-holders")])),
-            ),
-            (PLAN, json!([computed("availability")]), json!([computed("availability")])),
-            (
-                "AWS::ApiGateway::RestApi",
-                json!([either(computed(BEHAVIOR_TAG))]),
-                json!([either(nothing.clone())]),
-            ),
-        ];
-        for (kind, old, new) in rows {
-            let found = converted(DEFINITION, definition(kind, &json!({"Tags": old})));
-            assert_eq!(found, definition(kind, &json!({"Tags": new})));
-        }
-        let mut serving = definition(PLAN, &json!({"Tags": [computed("availability")]}));
-        serving["parameters"] = json!([{"name": "Given", "value": PREFER_SERVING}]);
-        assert!(converted(DEFINITION, serving).to_string().contains("turnpike:availability"));
-    }
-
-    #[test]
-    fn a_tag_of_the_stack_is_renamed_only_if_it_acts_on_a_resource() {
-        for (kind, name) in [(PLAN, "turnpike:token-holders"), (HTTP_API, "token-holders")] {
-            let mut old = definition(kind, &Value::Null);
-            old["tags"] = json!({"token-holders": "5"});
-            assert_eq!(converted(DEFINITION, old)["tags"], json!({name: "5"}));
+    fn only_a_rollback_to_an_old_definition_keeps_a_template_that_hides_the_body() {
+        let responses = |a, b, c| json!({"Responses": [{"ResponseTemplates": {"a": a, "b": b, "c": c}, "Other": ""}]});
+        for (format, expected) in [(StackFormat::default(), "##"), (StackFormat::CURRENT, "")] {
+            let mut restored = responses("", "", "x");
+            format.convert_rollback(&mut restored, &responses("##", "y", "##"));
+            assert_eq!(restored, responses(expected, "", "x"));
         }
     }
 
@@ -414,14 +373,14 @@ mod tests {
             "properties": {"Tags": {"websocket-resume": "on"}},
             "secrets": {"Tags": {"websocket-resume": true}},
         }});
-        let secrets = &converted(RESOURCE, stage)["current"]["secrets"];
+        let secrets = &converted(stage)["current"]["secrets"];
         assert_eq!(secrets["Tags"]["turnpike:websocket-resume"], true);
         let deployment = |name: &str| {
             let before = json!({"Before": {"tags": {name: "on"}}});
             let current = json!({"attributes": before, "secrets": false});
             json!({"kind": "AWS::ApiGateway::Deployment", "current": current})
         };
-        let found = converted(RESOURCE, deployment("websocket-passthrough"));
+        let found = converted(deployment("websocket-passthrough"));
         assert_eq!(found, deployment("turnpike:websocket-passthrough"));
     }
 
@@ -438,9 +397,9 @@ mod tests {
                 |it: Value| json!({"kind": kind, "current": it, "replaced": it, "obsolete": [it]});
             let new =
                 json!({"attributes": attributes, "secrets": true, "secret_attributes": hidden});
-            assert_eq!(converted(RESOURCE, with(json!({"attributes": attributes}))), with(new));
+            assert_eq!(converted(with(json!({"attributes": attributes}))), with(new));
             let recorded = with(json!({"attributes": attributes, "secrets": {}}));
-            assert_eq!(converted(RESOURCE, recorded.clone()), recorded);
+            assert_eq!(converted(recorded.clone()), recorded);
         }
     }
 
@@ -453,11 +412,11 @@ mod tests {
             (vec![], true),
             (vec![plain, json!({"parameters": [{"is_secret": true}]})], true),
             (vec![json!({"found": [[{"Reference": "ssm:a"}, "b"]]})], true),
-            (vec![definition("Custom::Any", &Value::Null)], true),
+            (vec![json!({"template": {"Resources": {"Own": {"Type": "Custom::Any"}}}})], true),
         ];
         for (definitions, is_secret) in rows {
             let mut resource = json!({"kind": PLAN, "current": {"secrets": null}});
-            convert_stack_document(RESOURCE, &mut resource, || &definitions);
+            convert_stack_resource(&mut resource, || &definitions);
             assert_eq!(resource["current"]["secrets"], is_secret, "{definitions:?}");
         }
     }

@@ -53,11 +53,11 @@ static FORMER_NAME: Change = Change {
 };
 static DORMANT: Change = Change {
     name: "dormant-tags",
-    needs_action: false,
+    needs_action: true,
     message: "These tags are removed. A release that ignored them has stored them, so they have had \
               no effect.",
-    remedy: "If you want a tag's effect, set the tag again. Otherwise, remove it from templates and \
-             scripts, which would activate it.",
+    remedy: "If you want a tag's effect, set the tag again. Otherwise, remove the tag, also from \
+             templates and scripts, whose next run would activate it and could let callers in.",
 };
 static BEHAVIOR: Change = Change {
     name: "behavior-tags",

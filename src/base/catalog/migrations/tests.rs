@@ -10,7 +10,7 @@ use turnpike_model::rest::{Method, Strings, Verb};
 use turnpike_model::tags::TagHolder;
 
 use super::*;
-use crate::{Catalog, Edit, keys};
+use crate::{Catalog, Edit, Error, keys};
 
 /// The encrypted value behind the JSON of an API key.
 const KEY_VALUE: &[u8] = b"\0sealed\0";
@@ -102,14 +102,6 @@ fn a_former_name_is_rejected_only_where_it_had_an_effect() {
     );
 }
 
-#[test]
-fn a_rollback_keeps_a_template_that_hides_the_body() {
-    let responses = |a, b, c| json!({"Responses": [{"ResponseTemplates": {"a": a, "b": b, "c": c}, "Other": ""}]});
-    let mut restored = responses("", "", "x");
-    keep_hidden_bodies(&mut restored, &responses("##", "y", "##"));
-    assert_eq!(restored, responses("##", "", "x"));
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn stored_conversions_read_as_before_and_end_the_former_members() {
     const METHODS: usize = 450;
@@ -157,4 +149,43 @@ async fn stored_conversions_read_as_before_and_end_the_former_members() {
     assert_eq!(stored("throttling").as_deref(), Some(r#"{"scope":"node","account":null}"#));
     catalog.commit(Edit::new().put(&plan_key, &plan)).await.expect("a plan");
     assert_eq!(stored("usageplans/p"), serde_json::to_string(&plan).ok());
+}
+
+/// An API of 0.2.0, which states no behavior version.
+const OLD_API: &[u8] = br#"{"id": "a", "created": 1}"#;
+
+#[tokio::test]
+async fn stored_origins_outlast_a_change_of_their_evidence() {
+    let cluster = Cluster::start_alone().await;
+    cluster.transact(Transaction::new().put("restapis/a", OLD_API)).await.expect("an old API");
+    let start = async || {
+        let catalog = Catalog::new(cluster.clone());
+        catalog.prepare_migration();
+        catalog.store_origins().await.expect("stored");
+        catalog.read(|documents| documents.migration().origins.of("a"))
+    };
+    assert_eq!(start().await, Version::V0_2);
+    // Without the stored origins, this document would prove that 0.3.0 has created the API.
+    cluster.transact(Transaction::new().put("throttling", "{}")).await.expect("settings");
+    assert_eq!(start().await, Version::V0_2);
+}
+
+#[tokio::test]
+async fn an_interrupted_restore_continues_only_with_the_same_conversions() {
+    let cluster = Cluster::start_alone().await;
+    let catalog = Catalog::new(cluster.clone());
+    let (mut old, mut current) = (Evidence::default(), Evidence::default());
+    old.add("restapis/a", OLD_API);
+    current.add("format", br#"{"converted_from":""}"#);
+    catalog.adopt_migration(&old).await.expect("an empty cluster");
+    // The marker of a restore: its format, and a `Restoring` whose numbers are zero.
+    let marker = [&[1][..], &[0; 32]].concat();
+    let partial = Transaction::new().put("cluster/restoring", marker).put("restapis/a", OLD_API);
+    cluster.transact(partial).await.expect("a partial restore");
+    assert!(cluster.restoring().is_some());
+
+    // The leader must not finish the conversions before all documents have arrived.
+    catalog.store_migration().await.expect("nothing to store");
+    assert!(matches!(catalog.adopt_migration(&current).await, Err(Error::Invalid(_))));
+    catalog.adopt_migration(&old).await.expect("the same backup");
 }

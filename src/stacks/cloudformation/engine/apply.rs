@@ -12,7 +12,7 @@ use crate::stack::{Instance, OnFailure, Operation, Resource, Status};
 use crate::template::references::Graph;
 use crate::template::{Scope, has_unknown, members, template_error, text};
 use crate::{definition, drift, resource_type, warnings};
-use turnpike_catalog::{Edit, migrations};
+use turnpike_catalog::Edit;
 use turnpike_control::system_tags;
 use turnpike_control::wire::Error;
 use turnpike_model::rest::Strings;
@@ -144,7 +144,7 @@ impl<'a> Phase<'a> {
         };
         if let Some(current) = resource.current.as_ref().filter(|_| self.is_rollback()) {
             let replaced = current.attempted.as_ref().unwrap_or(&current.properties);
-            migrations::keep_hidden_bodies(&mut wanted.instance.properties, replaced);
+            self.definition.format.convert_rollback(&mut wanted.instance.properties, replaced);
         }
         wanted.instance.depends_on.clone_from(&graph[&resource.name]);
         let replaces = |current: &Instance| {
