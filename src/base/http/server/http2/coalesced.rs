@@ -6,7 +6,7 @@ use std::cell::Cell;
 use std::io::{self, IoSlice};
 use std::pin::Pin;
 use std::rc::Rc;
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
@@ -14,7 +14,7 @@ use crate::event_loop::{Batched, Transport};
 use crate::http2::{Intake, MAX_PIECE, Metered};
 use crate::server::charges::{self, no_memory};
 
-/// The memory of the frames that wait for a client that does not read, in bytes.
+/// The least charge for the frames that wait for a client that does not read, in bytes.
 const BLOCKED: usize = 2 * charges::ENCRYPTED;
 
 /// A stream whose flushes take effect at the end of the turn. It charges what the layers around it
@@ -47,7 +47,10 @@ impl<S: Transport> Coalesced<S> {
     }
 
     fn charge(&self) -> io::Result<()> {
-        let blocked = if self.is_blocked.get() { BLOCKED } else { 0 };
+        let blocked = match self.is_blocked.get() {
+            true => BLOCKED.max(self.stream.blocked_bytes() + charges::ENCRYPTED),
+            false => 0,
+        };
         let held = self.intake.decoder.bytes() + self.grown_buffer + blocked;
         if self.charge.set(held) { Ok(()) } else { Err(no_memory()) }
     }
@@ -60,8 +63,9 @@ impl<S: AsyncRead + Transport> AsyncRead for Coalesced<S> {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let this = self.get_mut();
-        ready!(this.intake.poll_read(&mut this.stream, task, buffer))?;
-        Poll::Ready(this.charge())
+        let read = this.intake.poll_read(&mut this.stream, task, buffer)?;
+        this.charge()?;
+        read.map(Ok)
     }
 }
 
@@ -79,15 +83,14 @@ impl<S: Transport> AsyncWrite for Coalesced<S> {
         task: &mut Context<'_>,
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        let written = match slices.first() {
-            Some(buffer) if buffer.len() > MAX_PIECE => {
-                self.grown_buffer = self.grown_buffer.max(buffer.len().next_power_of_two());
-                self.charge()?;
-                // A copy of the whole buffer would double the memory.
-                self.stream.poll_append(task, &[IoSlice::new(&buffer[..MAX_PIECE])])
-            }
-            _ => self.stream.poll_append(task, slices),
-        };
+        let buffer = slices.first().map_or(0, |first| first.len());
+        if buffer > MAX_PIECE.max(self.grown_buffer) {
+            self.grown_buffer = buffer.next_power_of_two();
+            // The next read charges the buffer. By then, its heads have lost their own charges.
+            task.waker().wake_by_ref();
+        }
+        // h2 reuses its buffer only once that is empty, so taking a part would let it grow further.
+        let written = self.stream.poll_append(task, slices);
         self.charged(written)
     }
 
@@ -146,21 +149,19 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_grown_write_buffer_is_charged_and_is_not_copied_whole() {
+    async fn a_grown_write_buffer_stays_charged_and_its_copy_until_it_is_sent() {
         let (near, mut far) = duplex(1000);
         let charge = Meter::new(Default::default(), 0).take(0).unwrap();
         let mut stream = Coalesced::new(near, Intake::default(), charge, Rc::default());
         let heads = Vec::from_iter(0..=u8::MAX).repeat(2400);
-        let mut unsent = &heads[..];
-        while let Some(written) = stream.write(unsent).now_or_never() {
-            unsent = &unsent[written.unwrap()..];
-        }
-        assert_eq!(heads.len() - unsent.len(), MAX_PIECE);
-        assert_eq!(stream.charge.bytes(), (1 << 20) + BLOCKED);
+        assert_eq!(stream.write(&heads).await.unwrap(), heads.len());
+        assert!(stream.read_u8().now_or_never().is_none());
+        assert_eq!(stream.charge.bytes(), 1 << 20);
+        assert!(stream.flush().now_or_never().is_none());
+        assert_eq!(stream.charge.bytes(), (1 << 20) + heads.len() + charges::ENCRYPTED);
 
         let mut received = vec![0; heads.len()];
-        let writing = async { stream.write_all(unsent).await.and(stream.flush().await) };
-        tokio::try_join!(writing, far.read_exact(&mut received)).unwrap();
+        tokio::try_join!(stream.flush(), far.read_exact(&mut received)).unwrap();
         assert!(received == heads);
         assert_eq!(stream.charge.bytes(), 1 << 20);
     }
