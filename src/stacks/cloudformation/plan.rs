@@ -160,10 +160,11 @@ impl Wanted {
     /// Runs the handler's check. A fault that shows without the secrets keeps its message.
     fn check(&self, stacks: &Stacks, name: &str, secrets: &Secrets) -> Result<(), Error> {
         let (kind, properties) = (&self.kind, &self.instance.properties);
+        // A step that failed on such a tag would already have removed its successor. The message has
+        // no value, so secrets need not hide it.
+        check_stack_tags(kind, properties)
+            .map_err(|problem| Error::validation(format!("Resource {name}: {problem}")))?;
         let check = |properties: &Value| {
-            // A step that failed on such a tag would already have removed its successor.
-            check_stack_tags(kind, properties)
-                .map_err(|problem| Error::validation(format!("Resource {name}: {problem}")))?;
             (resource_type(kind)?.check)(stacks, &Declared { name, kind, properties })
         };
         check(properties).or_else(|error| {

@@ -23,6 +23,8 @@ const MAX_ROUNDS: usize = 4;
 /// What a caller wants a stack to be. `None` keeps what it has.
 pub(crate) struct Proposal {
     pub(crate) template: Option<String>,
+    /// A nested stack gets that of its parent, whose rollback may apply an old template again.
+    pub(crate) format: StackFormat,
     pub(crate) parameters: Given,
     /// The parameters that a parent stack has computed from its secrets.
     pub(crate) secrets: Secrets,
@@ -70,7 +72,7 @@ impl Preparation<'_> {
         parameters::keep_secrets(&mut template, &proposal.parameters, &before.parameters);
         let mut definition = Definition {
             id: new_id(),
-            format: StackFormat::CURRENT,
+            format: proposal.format,
             parameters: parameters::bind(&template, &proposal.parameters, &before.parameters)?,
             tags: proposal.tags.unwrap_or_else(|| before.tags.clone()),
             notifications: proposal.notifications.unwrap_or_else(|| before.notifications.clone()),

@@ -10,6 +10,7 @@ import ssl
 from types import SimpleNamespace
 
 import pytest
+from botocore.exceptions import ClientError
 
 from acl_rules import BLOCK, has, managed, matching, protected_api, update
 from certificates import Authority, self_signed
@@ -18,7 +19,7 @@ from functions import make, permit
 from http_apis import HttpApi, function, url
 from releases import PREVIOUS, needs_previous
 from signatures import signed
-from stacks import Stack, failing, ref, resource, rule, web_acl
+from stacks import Stack, failing, ref, resource, rule, upload, web_acl
 from streams import LINE, SLOW_LINES, TIMEOUT, streaming_backend
 from tls_clients import REGIONAL, ask, connected
 
@@ -398,6 +399,36 @@ def test_a_computed_label_of_a_stack_keeps_its_name(creator, tmp_path):
             stack.update(template, ends=end)
             tags = node.client().get_usage_plan(usagePlanId=stack.ids()["Labeled"])["tags"]
             assert tags["availability"] == "gold" and "turnpike:availability" not in tags
+
+
+@needs_previous
+def test_a_parent_rolls_back_although_its_old_nested_stack_has_a_former_tag(tmp_path):
+    def parent(tag, **more):
+        plan = resource("ApiGateway::UsagePlan", Tags=[{"Key": tag, "Value": "on"}], **more)
+        child = upload(node, {"Resources": {"Plan": plan}})
+        return {"Resources": {"Child": resource("CloudFormation::Stack", TemplateURL=child)}}
+
+    with start(tmp_path, PREVIOUS) as (node,):
+        stack = Stack(node).create(parent("rate-limit-headers"))
+        restart(node, BINARY)
+        for template, end in [
+            (parent("rate-limit-headers", Description="uncorrected"), "UPDATE_ROLLBACK_COMPLETE"),
+            (parent("turnpike:rate-limit-headers"), "UPDATE_COMPLETE"),
+        ]:
+            stack.update(template, ends=end)
+            (plan,) = node.client().get_usage_plans()["items"]
+            assert plan["tags"]["turnpike:rate-limit-headers"] == "on"
+            assert "rate-limit-headers" not in plan["tags"]
+
+
+def test_a_secret_tag_does_not_hide_the_new_name_of_another(node):
+    tags = [{"Key": "token-holders", "Value": "5"}, {"Key": "owner", "Value": ref("Owner")}]
+    template = {
+        "Parameters": {"Owner": {"Type": "String", "Default": "a secret", "NoEcho": True}},
+        "Resources": {"Plan": resource("ApiGateway::UsagePlan", Tags=tags)},
+    }
+    with pytest.raises(ClientError, match="is now named turnpike:token-holders"):
+        Stack(node).create(template)
 
 
 def test_the_rollback_of_a_new_stack_restores_its_empty_template(node, backend):

@@ -47,11 +47,18 @@ impl StackFormat {
         serde_json::from_value(instance)
     }
 
-    /// Converts the properties that a rollback restores from a definition in this format. An empty
-    /// response template may have hidden the body when it was deployed, so it does not replace `##`.
+    /// Converts the properties that a rollback restores from a definition in this format. An update that
+    /// has added the response template `##` shows that the empty ones were meant to hide the body.
     pub fn convert_rollback(self, restored: &mut Value, replaced: &Value) {
-        if self != Self::CURRENT {
-            keep_hidden_bodies(restored, replaced);
+        if self == Self::CURRENT {
+            return;
+        }
+        let hiding = |all: &[&mut Value]| all.iter().filter(|it| text(it) == "##").count();
+        let templates = response_templates(restored);
+        if hiding(&response_templates(&mut replaced.clone())) > hiding(&templates) {
+            for empty in templates.into_iter().filter(|it| *it == "") {
+                *empty = "##".into();
+            }
         }
     }
 }
@@ -79,13 +86,12 @@ pub fn convert_stack_resource<'a>(resource: &mut Value, definitions: impl FnOnce
 pub fn check_stack_tags(kind: &str, properties: &Value) -> Result<(), String> {
     let Some(mut tags) = StackTags::of(kind, properties) else { return Ok(()) };
     tags.convert_properties(&mut properties.clone());
-    match tags.changes.first() {
-        None => Ok(()),
-        Some((key, TagFate::Renamed(name))) => {
-            Err(format!("The tag {key} is now named {name}. Use that name."))
-        }
-        Some((key, TagFate::Removed)) => Err(format!("The tag {key} no longer exists. Remove it.")),
-    }
+    let (key, advice) = match tags.changes.first() {
+        None => return Ok(()),
+        Some((key, TagFate::Renamed(name))) => (key, format!("is now named {name}. Use that name")),
+        Some((key, TagFate::Removed)) => (key, "no longer exists. Remove it".to_owned()),
+    };
+    Err(format!("The tag {key} {advice}, in the template or in the stack's own tags."))
 }
 
 /// The current, replaced and obsolete instances of a resource.
@@ -156,24 +162,20 @@ fn convert_tags(kind: &str, instance: &mut Value) -> bool {
     has_changed
 }
 
-/// The JSON parser limits the depth of this recursion.
-fn keep_hidden_bodies(restored: &mut Value, replaced: &Value) {
-    let Some(members) = restored.as_object_mut() else {
-        for (item, other) in each_mut(Some(restored)).into_iter().zip(items(replaced)) {
-            keep_hidden_bodies(item, other);
-        }
-        return;
-    };
-    for (name, member) in members {
-        if !name.eq_ignore_ascii_case("responseTemplates") {
-            keep_hidden_bodies(member, &replaced[name]);
-        } else if let Some(templates) = member.as_object_mut() {
-            for (kind, template) in templates {
-                if text(template).is_empty() && replaced[name][kind] == "##" {
-                    *template = "##".into();
+/// The response templates at any depth. The JSON parser limits the depth of this recursion.
+fn response_templates(properties: &mut Value) -> Vec<&mut Value> {
+    match properties {
+        Value::Array(all) => all.iter_mut().flat_map(response_templates).collect(),
+        Value::Object(all) => {
+            let below = all.iter_mut().flat_map(|(name, member)| {
+                match name.eq_ignore_ascii_case("responseTemplates") {
+                    true => each_mut(Some(member)),
+                    false => response_templates(member),
                 }
-            }
+            });
+            below.collect()
         }
+        _ => Vec::new(),
     }
 }
 
@@ -360,10 +362,16 @@ mod tests {
     #[test]
     fn only_a_rollback_to_an_old_definition_keeps_a_template_that_hides_the_body() {
         let responses = |a, b, c| json!({"Responses": [{"ResponseTemplates": {"a": a, "b": b, "c": c}, "Other": ""}]});
-        for (format, expected) in [(StackFormat::default(), "##"), (StackFormat::CURRENT, "")] {
-            let mut restored = responses("", "", "x");
-            format.convert_rollback(&mut restored, &responses("##", "y", "##"));
-            assert_eq!(restored, responses(expected, "", "x"));
+        let moved = json!({"Moved": responses("##", "##", "##")});
+        for (format, replaced, expected) in [
+            (StackFormat::default(), responses("##", "##", "x"), "##"),
+            (StackFormat::default(), moved.clone(), "##"),
+            (StackFormat::default(), responses("y", "##", "x"), ""),
+            (StackFormat::CURRENT, moved, ""),
+        ] {
+            let mut restored = responses("", "##", "x");
+            format.convert_rollback(&mut restored, &replaced);
+            assert_eq!(restored, responses(expected, "##", "x"), "{replaced}");
         }
     }
 

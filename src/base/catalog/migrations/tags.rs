@@ -56,8 +56,9 @@ static DORMANT: Change = Change {
     needs_action: true,
     message: "These tags are removed. A release that ignored them has stored them, so they have had \
               no effect.",
-    remedy: "If you want a tag's effect, set the tag again. Otherwise, remove the tag, also from \
-             templates and scripts, whose next run would activate it and could let callers in.",
+    remedy: "Remove these tags from templates and scripts, and run those before the upgrade: a later run \
+             or its rollback would activate them, and could let callers in. If a tag remains, call \
+             UntagResource. If you want a tag's effect instead, call TagResource with a valid value.",
 };
 static BEHAVIOR: Change = Change {
     name: "behavior-tags",

@@ -6,6 +6,7 @@ use crate::policy;
 use crate::prepare::{Preparation, Prepared, Proposal};
 use crate::stack::{OnFailure, Operation, Stack};
 use crate::template::{Secrets, listed, members, text};
+use turnpike_catalog::migrations::StackFormat;
 use turnpike_control::tag_limits;
 use turnpike_control::wire::Error;
 use turnpike_control::wire::aws_json::told;
@@ -162,6 +163,7 @@ impl Target<'_> {
         let keeps_template = self.form.is_set("UsePreviousTemplate") && stack.definition.is_some();
         let proposal = Proposal {
             template: if keeps_template { None } else { Some(self.template().await?) },
+            format: StackFormat::CURRENT,
             parameters: self.form.structures("Parameters").iter().map(parameter).collect(),
             secrets: Secrets::NONE,
             tags: self.tags()?,

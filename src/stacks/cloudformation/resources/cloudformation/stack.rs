@@ -134,6 +134,7 @@ async fn deploy(
     let texts = |list: &Value| items(list).iter().filter_map(scalar).collect();
     let proposal = Proposal {
         template: Some(client.document(step.text("TemplateURL")).await?),
+        format: stacks.store.definition(parent)?.format,
         parameters: members(&step.properties["Parameters"])
             .map(|(name, value)| (name.clone(), scalar(value)))
             .collect(),
