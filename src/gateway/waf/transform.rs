@@ -269,7 +269,6 @@ fn html_entity(text: &[u8]) -> Option<(u8, usize)> {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use proptest::test_runner::RngSeed;
     use serde_json::json;
 
     use super::*;
@@ -313,8 +312,6 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..Default::default() })]
-
         #[test]
         fn no_transformation_lengthens_its_input(text in r"[&#x;%u+/*.\\ 0-9afF=\x00é]{0,24}") {
             for (name, _) in TRANSFORMATIONS {

@@ -136,6 +136,7 @@ def test_a_run_that_would_fail_for_a_missing_program_does_not_start(checkout):
 
 def test_a_run_ends_with_the_rust_tests_that_have_failed(checkout):
     failure = "failures:\n---- a::b stdout ----\nleft: 1\ntest result: FAILED\n"
+    failure += "error: test failed\n  process didn't exit successfully: `c` (signal: 6, SIGABRT)\n"
     checkout.write("target/failure", f"running 1 test\n{failure}running 0 tests\n")
     checkout.stand_in("tests/cargo", 'case "$*" in *--skip*) cat target/failure; exit 101 ;; esac')
     done = checkout.run("tests/run")

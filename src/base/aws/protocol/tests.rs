@@ -3,7 +3,6 @@
 use bytes::BytesMut;
 use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;
-use proptest::test_runner::RngSeed;
 use serde_json::{Value, json};
 
 use super::query::{self, Format};
@@ -22,8 +21,6 @@ fn object(leaf: impl Strategy<Value = Value> + 'static) -> impl Strategy<Value =
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
-
     #[test]
     fn the_query_protocol_round_trips(value in object(TEXT.prop_map(Value::from))) {
         prop_assert_eq!(&query::unflatten(&query::flatten(&value)).expect("a form"), &value);

@@ -1,7 +1,7 @@
 //! Cases of bodies, and comparisons with a parser that has the whole body.
 
 use proptest::prelude::*;
-use proptest::test_runner::{Config, RngSeed};
+use proptest::test_runner::Config;
 use serde_json::{Value, json};
 
 use super::BodyFraming::{Events, Lines, Values};
@@ -88,7 +88,7 @@ fn values() -> impl Strategy<Value = Value> {
 }
 
 proptest! {
-    #![proptest_config(Config { rng_seed: RngSeed::Fixed(92), cases: 1000, ..Config::default() })]
+    #![proptest_config(Config { cases: 1000, ..Config::default() })]
 
     #[test]
     fn a_stream_has_the_cost_that_a_parser_finds(
