@@ -23,7 +23,7 @@ const MAX_ROUNDS: usize = 4;
 /// What a caller wants a stack to be. `None` keeps what it has.
 pub(crate) struct Proposal {
     pub(crate) template: Option<String>,
-    /// A nested stack gets that of its parent, whose rollback may apply an old template again.
+    /// A nested stack gets its parent's format, because a rollback may apply an old template again.
     pub(crate) format: StackFormat,
     pub(crate) parameters: Given,
     /// The parameters that a parent stack has computed from its secrets.

@@ -170,6 +170,10 @@ class TestThreeVoters:
             assert release.uids() == before
             release.upgrade({"upgradeCheck": {"enabled": False}}, "--wait=hookOnly")
         assert release.settled(3) == release.cluster
+        # If the freeze has outlasted the liveness probe, the kubelet is about to restart the node,
+        # which would refuse the calls of a later scenario.
+        release.delete_pods("turnpike-0")
+        assert release.settled(3) == release.cluster
 
     def test_a_scheduled_backup_is_dated_and_whole_and_replaces_the_oldest(self, release):
         volume = release.volume("backups")
