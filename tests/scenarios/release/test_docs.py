@@ -105,7 +105,7 @@ def test_the_examples_of_api_files(tmp_path, ports):
     assert said.count("is live") == 2 and "deleted the API shop" in said
     validator = jsonschema.Draft7Validator(json.loads(run("turnpike apply --print-schema", ROOT)))
     # Each excerpt replaces those keys of a complete file.
-    everything = yaml.safe_load((ROOT / "src/stacks/api_file/tests/everything.yaml").read_text())
+    everything = yaml.safe_load((ROOT / "src/control/api_file/tests/everything.yaml").read_text())
     (tmp_path / "openapi.json").write_text('{"openapi": "3.0.3", "paths": {"/a": {"get": {}}}}')
     excerpts = re.findall(r"```yaml\n(.*?)```", (ROOT / "docs/api-file.md").read_text(), re.S)
     for excerpt in ["{}", *excerpts]:
