@@ -5,6 +5,8 @@
 {{- $map := include "turnpike.fit" (list $name "-apis" 63) }}
 {{- $admin := printf "--admin-url=%s" (include "turnpike.adminUrl" $) }}
 {{- $env := include "turnpike.rootCredentials" (include "turnpike.secret" $) | fromYamlArray }}
+{{- /* The hook starts while the nodes are being replaced. */ -}}
+{{- $patient := append $env (dict "name" "TURNPIKE_UPGRADE_TIMEOUT" "value" "1h") }}
 apiVersion: v1
 kind: ConfigMap
 {{ include "turnpike.metadata" (dict "chart" $ "name" $map) }}
@@ -60,6 +62,6 @@ spec:
           args: {{ toJson $args }}
           terminationMessagePolicy: FallbackToLogsOnError
           {{- $mount := dict "name" "apis" "mountPath" "/apis" "readOnly" true }}
-          {{- include "turnpike.container" (dict "chart" $ "section" "jobs" "env" $env "mounts" (list $mount)) | nindent 10 }}
+          {{- include "turnpike.container" (dict "chart" $ "section" "jobs" "env" $patient "mounts" (list $mount)) | nindent 10 }}
         {{- end }}
 {{- end }}

@@ -96,7 +96,7 @@ async fn read(remote: &Remote) -> anyhow::Result<Vec<Value>> {
             own.extend((api["disableExecuteApiEndpoint"] != true).then_some(&default));
             let protocol = api["protocolType"].as_str().unwrap_or("REST");
             let has_roots = kind == ApiType::Http
-                && api["tags"][TRANSPARENT_TAG] == "on"
+                && (api["tags"][TRANSPARENT_TAG] == "on" || api["file"].is_string())
                 && api["disableExecuteApiEndpoint"] != true;
             let mut stages = Vec::new();
             for stage in all(remote, &format!("{}/stages?", kind.path(id)), list).await? {

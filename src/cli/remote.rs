@@ -14,6 +14,7 @@ use serde_json::Value;
 use tokio::sync::OnceCell;
 
 use super::{incomplete, output};
+use turnpike_apply::MISSING_FEATURE;
 use turnpike_aws::client::{Scope, Session};
 use turnpike_aws::protocol::{JSON_1_1, Request, ServiceError, query};
 use turnpike_catalog::usage::INCOMPLETE;
@@ -94,12 +95,16 @@ impl Refused {
         } else {
             reason.to_owned()
         };
-        Self { status, message, kind: error.code }
+        Self {
+            status,
+            message,
+            kind: error_type.filter(|_| error.code.is_empty()).map_or(error.code, str::to_owned),
+        }
     }
 
-    /// Whether a service that uses the query protocol has rejected the input.
-    pub(super) fn is_validation(&self) -> bool {
-        self.kind == "ValidationError"
+    /// Whether the call needs a release that the node or another member lacks.
+    pub(super) fn needs_upgrade(&self) -> bool {
+        [MISSING_FEATURE, "UnknownOperationException"].contains(&self.kind.as_str())
     }
 
     /// Whether the [operation](Remote::operation) names something that does not exist.

@@ -27,7 +27,7 @@ pub(super) struct Wait {
     wait_timeout: u64,
 }
 
-fn seconds(text: &str) -> Result<u64, &'static str> {
+pub(super) fn seconds(text: &str) -> Result<u64, &'static str> {
     duration::seconds(text).filter(|it| *it > 0).ok_or("expected a duration, such as 90s or 1h")
 }
 

@@ -19,7 +19,7 @@ use turnpike_traffic::balancers::Balancers;
 use turnpike_traffic::execute::{BodyMemory, Monitor, Owner, Reach};
 use turnpike_traffic::integration::ClusterServices;
 use turnpike_traffic::integration::lambda::{Lambda, Roles};
-use turnpike_traffic::stage::{Directory, Throttles, WebAcls};
+use turnpike_traffic::stage::{Directory, StageParts, Throttles, WebAcls};
 use turnpike_traffic::usage::{PlanRegistry, Settings as UsageSettings, exchange_rule_counts};
 use turnpike_traffic::websocket::{
     ConnectionLimiter, ConnectionRouter, DisconnectCoordinator, FailureDetector, Management,
@@ -99,8 +99,8 @@ impl DataPlane {
         let (throttles, waf) = (Throttles::start(catalog), Activity { geo, ..Activity::default() });
         exchange_rule_counts(&waf.rates, cluster, clock);
         let web_acls = WebAcls::new(waf.clone());
-        let limits = (throttles.clone(), web_acls.clone());
-        stages::wait_until_served(catalog, &directory, &tls, &stages, limits, listeners).await;
+        let parts = StageParts::new(&throttles, &web_acls, &balancers);
+        stages::wait_until_served(catalog, &directory, &tls, &stages, parts, listeners).await;
         Conductor::new(rollouts.clone()).start();
         Ok(Self {
             directory,

@@ -11,7 +11,7 @@ use turnpike_http::client::Upstream;
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::rest::Verb;
 use turnpike_rollouts::{Counted, Report, Traffic};
-use turnpike_traffic::stage::{Directory, StageSupervisor, Throttles, WebAcls};
+use turnpike_traffic::stage::{Directory, StageParts, StageSupervisor};
 
 /// Timeout for compiling all stages when a node starts.
 const COMPILE_TIMEOUT: Duration = Duration::from_secs(15);
@@ -23,7 +23,7 @@ pub(super) async fn wait_until_served(
     directory: &Directory,
     tls: &Upstream,
     threads: &[Arbiter],
-    (throttles, web_acls): (Throttles, WebAcls),
+    parts: StageParts,
     change_listeners: Vec<Box<dyn ChangeListener>>,
 ) {
     let Some((first, others)) = threads.split_first() else { return };
@@ -36,7 +36,7 @@ pub(super) async fn wait_until_served(
         change_listeners,
     );
     let index = catalog.read(|documents| documents.index());
-    first.spawn(supervisor.with_throttles(throttles).with_web_acls(web_acls).run());
+    first.spawn(supervisor.with_parts(parts).run());
     if tokio::time::timeout(COMPILE_TIMEOUT, reached.wait_for(|known| *known >= index))
         .await
         .is_err()

@@ -239,6 +239,7 @@ fn start_tasks(shared: &Shared, config: &Config, orphans: OrphanedConnections) {
     tasks::spawn_local(shared.resumable.clone().run(shared.execute()));
     tasks::spawn_local(shared.figures.clone().upkeep());
     tasks::spawn_local(Arc::clone(&shared.stacks).run(shared.cluster.clone()));
+    tasks::spawn_local(turnpike_apply::complete_on_leader(shared.control.clone()));
     functions::tell(&shared.cluster, shared.reach.lambda.functions());
     alarms::start(shared, config.destinations.clone());
     audit::start(shared, config);

@@ -36,6 +36,7 @@ use turnpike_model::rest::{
     UsagePlanKey, VpcLink,
 };
 use turnpike_model::sampling::SamplingRule;
+use turnpike_model::service::{DeployedApi, ServiceDeployment, ServiceRecord};
 use turnpike_model::throttling::Throttling;
 use turnpike_model::waf;
 
@@ -134,6 +135,8 @@ impl Document for portal::ProductPage {}
 impl Document for portal::EndpointPage {}
 impl Document for portal_site::SiteState {}
 impl Document for portal_site::PortalDomain {}
+impl Document for ServiceRecord {}
+impl Document for http::FileOwner {}
 impl Document for waf::Resource {}
 impl Document for waf::Association {}
 
@@ -274,8 +277,30 @@ impl Document for Snapshot {
 }
 
 /// Compressed, for the same reasons.
-impl Document for http::Snapshot {
+impl Document for ServiceDeployment {
     compressed!();
+}
+
+/// Compressed, for the same reasons. A service's deployment is read as its view.
+impl Document for http::Snapshot {
+    fn encode(&self) -> std::io::Result<Vec<u8>> {
+        compress(self)
+    }
+
+    fn decode(bytes: &[u8]) -> std::io::Result<Self> {
+        Ok(DeployedApi::decode(bytes)?.snapshot)
+    }
+}
+
+/// Only read. It is written as a snapshot or as a service's deployment.
+impl Document for DeployedApi {
+    fn decode(bytes: &[u8]) -> std::io::Result<Self> {
+        let text = inflate(bytes)?;
+        Ok(match text.starts_with(br#"{"service":"#) {
+            true => serde_json::from_slice::<ServiceDeployment>(&text)?.into(),
+            false => Self { snapshot: serde_json::from_slice(&text)?, service: None },
+        })
+    }
 }
 
 /// Compressed, for the same reasons.
@@ -300,9 +325,13 @@ pub(super) fn compress(value: &impl Serialize) -> std::io::Result<Vec<u8>> {
 }
 
 pub(super) fn decompress<T: DeserializeOwned>(bytes: &[u8]) -> std::io::Result<T> {
+    Ok(serde_json::from_slice(&inflate(bytes)?)?)
+}
+
+fn inflate(bytes: &[u8]) -> std::io::Result<Vec<u8>> {
     let mut text = Vec::new();
     DeflateDecoder::new(bytes).take(MAX_DECOMPRESSED).read_to_end(&mut text)?;
-    Ok(serde_json::from_slice(&text)?)
+    Ok(text)
 }
 
 /// A document with the revision that an update of it must name.

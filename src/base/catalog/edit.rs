@@ -24,6 +24,8 @@ pub struct Edit {
     transaction: Transaction,
     /// The changes that need a permission of their own, each with the key of its document.
     pub(super) guarded: Vec<(String, GuardedChange)>,
+    /// Whether it may change documents that belong to a service.
+    pub(super) is_beside_file: bool,
     failure: Option<Error>,
 }
 
@@ -135,6 +137,11 @@ impl Edit {
     pub fn unchanged<T>(self, documents: &Documents<'_>, prefix: &Prefix<T>) -> Self {
         let (at, count) = (documents.index(), documents.count(prefix));
         self.when(Condition::Unchanged { prefix: prefix.as_str().to_owned(), at, count })
+    }
+
+    /// Lets the edit change a document that belongs to a service, in a part that no file sets.
+    pub fn beside_file(self) -> Self {
+        Self { is_beside_file: true, ..self }
     }
 
     /// Combines two edits into one.

@@ -19,6 +19,9 @@ pub struct Feature {
 }
 
 impl Feature {
+    /// A deployment that is a service.
+    pub const SERVICES: Self =
+        Self { release: ReleaseNumber(0, 6, 0), name: "this form of API files" };
     /// A pool that verifies the certificates of its targets.
     pub const VERIFIED_TARGETS: Self =
         Self { release: ReleaseNumber(0, 6, 0), name: "the verification of a pool's certificates" };

@@ -5,6 +5,7 @@
 //! [`Catalog::fresh`] makes the following ones linearizable.
 
 mod api_keys;
+mod backend_secrets;
 mod backup_secrets;
 mod blobs;
 mod budget;
@@ -22,6 +23,7 @@ pub mod migrations;
 mod outdated;
 mod revisions;
 mod sealed;
+mod staging;
 #[cfg(feature = "test-util")]
 mod test_catalog;
 mod transfer;
@@ -75,6 +77,7 @@ pub struct Catalog {
     caught_up: Weak<AtomicBool>,
     /// The private documents that replace the cluster's.
     fork: Option<Arc<Fork>>,
+    staging: Option<Arc<staging::Staging>>,
 }
 
 /// Why the catalog could not be read or changed.
@@ -164,6 +167,7 @@ impl Catalog {
             guard: None,
             caught_up: Weak::new(),
             fork: None,
+            staging: None,
         }
     }
 
@@ -176,6 +180,11 @@ impl Catalog {
     /// Whether this catalog is a [fork](Self::fork).
     pub fn is_fork(&self) -> bool {
         self.fork.is_some()
+    }
+
+    /// Whether this catalog is [staged](Self::staged).
+    pub fn is_staged(&self) -> bool {
+        self.staging.is_some()
     }
 
     /// The same catalog, whose edits change guarded values only if `guard` agrees.
@@ -197,7 +206,10 @@ impl Catalog {
 
     /// Waits until local reads see everything that was committed, on any node, before this call.
     pub async fn fresh(&self) -> Result<(), Error> {
-        if self.caught_up.upgrade().is_some_and(|flag| flag.swap(false, Ordering::Relaxed)) {
+        // A staged catalog does not follow the cluster.
+        if self.staging.is_some()
+            || self.caught_up.upgrade().is_some_and(|flag| flag.swap(false, Ordering::Relaxed))
+        {
             return Ok(());
         }
         self.cluster.fresh().await.map(|_| ()).map_err(|error| Error::Unavailable(Arc::new(error)))
@@ -228,9 +240,25 @@ impl Catalog {
     /// Commits an edit, with what its [`Witness`] adds; returns the index of the commit.
     pub async fn commit(&self, edit: Edit) -> Result<u64, Error> {
         let added = edit.check(self.guard.as_ref())?;
-        let mut transaction = witness::with_record(edit).and(added).into_transaction()?;
+        if self.guard.is_some() && self.staging.is_none() && !edit.is_beside_file {
+            self.check_owners(&edit)?;
+        }
+        // The commit that takes the staged ones gets the record.
+        let edit = if self.staging.is_some() { edit } else { witness::with_record(edit) };
+        let mut transaction = edit.and(added).into_transaction()?;
+        let staged = self.staging.as_ref().map(|staging| (staging, transaction.clone()));
         self.add_former_members(&mut transaction)?;
-        self.transact(transaction).await
+        let index = self.transact(transaction).await?;
+        if let Some((staging, transaction)) = staged {
+            staging.add(transaction);
+        }
+        Ok(index)
+    }
+
+    /// Rejects an edit of a document that belongs to a service.
+    fn check_owners(&self, edit: &Edit) -> Result<(), Error> {
+        let owner = self.read(|all| edit.keys().find_map(|key| all.pick(&keys::file_owner(key))));
+        owner.map_or(Ok(()), |found| Err(Error::Invalid(found.read()?.refusal())))
     }
 
     /// Commits a transaction whose documents have the bytes to store.

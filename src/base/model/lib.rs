@@ -32,6 +32,7 @@ pub mod portal_site;
 pub mod readings;
 pub mod rest;
 pub mod sampling;
+pub mod service;
 pub mod spelling;
 pub mod tags;
 pub mod text;

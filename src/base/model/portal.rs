@@ -3,6 +3,7 @@
 //! Times are in seconds since 1970.
 
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use crate::id::{ApiId, StageName};
 use crate::rest::{Strings, Verb, spelled};
@@ -130,3 +131,20 @@ spelled!(
         Disabled = "DISABLED",
     }
 );
+
+/// The input of CreatePortal for a public portal with the default domain name and colors.
+pub fn new_portal(name: &str) -> Value {
+    let colors = json!({
+        "accentColor": "#2554d6",
+        "backgroundColor": "#ffffff",
+        "errorValidationColor": "#b91c1c",
+        "headerColor": "#ffffff",
+        "navigationColor": "#ffffff",
+        "textColor": "#1c2028",
+    });
+    json!({
+        "authorization": {"none": {}},
+        "endpointConfiguration": {"none": {}},
+        "portalContent": {"displayName": name, "theme": {"customColors": colors}},
+    })
+}

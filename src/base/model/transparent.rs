@@ -103,6 +103,21 @@ pub fn credential_parameter(api: &str) -> String {
     format!("{CREDENTIAL_FOLDER}{api}/backend-credential")
 }
 
+/// The description of a version of that parameter that is only for a stage, or for the backend at an
+/// origin. A version with any other description is for all of them.
+pub fn credential_scope(stage: Option<&str>, origin: Option<&str>) -> String {
+    format!("For the stage {} and the backend {}", stage.unwrap_or("*"), origin.unwrap_or("*"))
+}
+
+/// The stage and the origin in a [`credential_scope`].
+pub fn parse_credential_scope(description: &str) -> (Option<&str>, Option<&str>) {
+    let both = description
+        .strip_prefix("For the stage ")
+        .and_then(|it| it.split_once(" and the backend "));
+    let (stage, origin) = both.unzip();
+    (stage.filter(|it| *it != "*"), origin.filter(|it| *it != "*"))
+}
+
 /// The start of the names of all parameters that store a backend's credential.
 pub const CREDENTIAL_FOLDER: &str = "/turnpike/apis/";
 

@@ -5,16 +5,16 @@ use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, anyhow, bail, ensure};
+use anyhow::{Context, anyhow, ensure};
 use clap::Args;
 
 use crate::endpoint::variable;
 use crate::output;
 use turnpike_api_file::{
-    ApiFile, CREDENTIAL_PARAMETER, CertificateChain, Environment, KEY_PARAMETER, MAX_FILE, Source,
-    WantedApi,
+    ApiFile, CredentialUse, DocumentSource, Environment, MAX_DOCUMENT, MAX_FILE, Source, WantedApi,
 };
-use turnpike_control::wire::MAX_BODY;
+use turnpike_apply::{ApplyRequest, CertificateChain};
+use turnpike_control::text_file::decode;
 use turnpike_identity::certificate::{Facts, is_signed_by, with_key};
 use turnpike_identity::pem;
 use turnpike_import::BackendCredential;
@@ -40,24 +40,6 @@ pub(super) enum Secrecy {
     Required,
     /// A credential that cannot be read is not compared.
     Optional,
-    Unread,
-}
-
-/// A file with everything that it names.
-pub(super) struct ApiInput {
-    pub(super) api: WantedApi,
-    /// The value of the backend's credential.
-    pub(super) credential: Option<String>,
-    /// The private key of the certificate, in PEM.
-    key: Option<String>,
-}
-
-impl ApiInput {
-    /// The values of the template's parameters.
-    pub(super) fn parameters(&self) -> impl Iterator<Item = (&str, &String)> {
-        let all = [(CREDENTIAL_PARAMETER, &self.credential), (KEY_PARAMETER, &self.key)];
-        all.into_iter().filter_map(|(name, value)| Some((name, value.as_ref()?)))
-    }
 }
 
 impl FileChoice {
@@ -70,25 +52,32 @@ impl FileChoice {
         result.map_err(|error| error.into().context(self.path().display().to_string()))
     }
 
-    fn parse(&self) -> anyhow::Result<ApiFile> {
+    fn parse(&self) -> anyhow::Result<(ApiFile, Vec<u8>)> {
         let bytes = read(self.path(), MAX_FILE)?;
-        self.named(ApiFile::parse(&bytes))
+        Ok((self.named(ApiFile::parse(&bytes))?, bytes))
     }
 
-    /// The settings of the chosen environment.
-    pub(super) fn select(&self) -> anyhow::Result<Environment> {
-        let file = self.parse()?;
+    /// The name of a service, if that is given in the place of a file.
+    pub(super) fn service_name(&self) -> Option<String> {
+        let is_name = |it: &&str| !it.contains(['.', '/']) && !self.path().is_file();
+        let name = self.path().to_str().filter(is_name)?;
+        Some(self.env.as_ref().map_or(name.to_owned(), |it| format!("{name}-{it}")))
+    }
+
+    /// The settings of the chosen environment, and the file's bytes.
+    pub(super) fn select(&self) -> anyhow::Result<(Environment, Vec<u8>)> {
+        let (file, bytes) = self.parse()?;
         let names = file.environments().collect::<Vec<_>>().join(" or ");
         ensure!(
             self.env.is_some() || file.has_backend() || names.is_empty(),
             "only the file's environments have a backend; add --env with {names}"
         );
-        self.named(file.select(self.env.as_deref()))
+        Ok((self.named(file.select(self.env.as_deref()))?, bytes))
     }
 
     /// Checks the chosen environment, or else all. Returns the names of their APIs.
     pub(super) fn check(&self) -> anyhow::Result<Vec<String>> {
-        let file = self.parse()?;
+        let (file, _) = self.parse()?;
         let mut labels: Vec<_> = file.environments().map(Some).collect();
         if self.env.is_some() {
             labels = vec![self.env.as_deref()];
@@ -98,58 +87,72 @@ impl FileChoice {
         let (mut names, mut warnings, mut domains) = (Vec::new(), Vec::new(), BTreeSet::new());
         for label in labels {
             let api = file.select(label).map_err(Into::into).and_then(|it| self.wanted(it));
-            let api = self.named(api.and_then(|api| Ok(api.check_document().map(|()| api)?)));
-            let api = api.with_context(|| {
+            let api = self.named(api).with_context(|| {
                 label.map_or("invalid file".into(), |it| format!("invalid environment {it}"))
             })?;
             let new = api.warnings.iter().chain(&api.repairs).filter(|it| !warnings.contains(*it));
             warnings.extend(new.cloned().collect::<Vec<_>>());
-            if api.file().domain().is_some_and(|it| !domains.insert(it.to_owned())) {
+            if api.file.domain().is_some_and(|it| !domains.insert(it.to_owned())) {
                 let problem = "another environment has this name; they cannot share a cluster";
-                warnings.push(api.file().error(&["domain"], problem).to_string());
+                warnings.push(api.file.error(&["domain"], problem).to_string());
             }
-            names.push(api.file().name());
+            names.push(api.file.name());
         }
         warnings.iter().for_each(|it| self.warn(it));
         Ok(names)
     }
 
-    fn warn(&self, warning: &str) {
+    pub(super) fn warn(&self, warning: &str) {
         output::mention(output::lines([format!("warning: {}: {warning}", self.path().display())]));
     }
 
-    pub(super) fn read(&self, secrecy: Secrecy) -> anyhow::Result<ApiInput> {
-        let mut api = self.named(self.wanted(self.select()?))?;
-        api.warnings.iter().for_each(|it| self.warn(it));
-        let (file, mut credential, mut key) = (api.file(), None, None);
+    /// The service's name, and the file with everything that it names.
+    pub(super) fn read(&self, secrecy: Secrecy) -> anyhow::Result<(String, ApplyRequest)> {
+        let (file, bytes) = self.select()?;
+        let mut request = ApplyRequest {
+            file_name: self.path().file_name().unwrap_or_default().to_string_lossy().into_owned(),
+            file: self.named(decode(&bytes))?.into_owned(),
+            environment: self.env.clone(),
+            document: self.named(self.document(&file))?,
+            ..ApplyRequest::default()
+        };
         let about = |keys: &[&str], error: anyhow::Error| file.error(keys, format!("{error:#}"));
-        if let Some((source, header)) = file.credential().filter(|_| secrecy != Secrecy::Unread) {
-            match self.credential(&source, header).map_err(|it| about(&["backend-credential"], it))
-            {
+        for used in file.credentials() {
+            match self.credential(&used).map_err(|it| about(&used.keys(), it)) {
                 Err(error) if secrecy == Secrecy::Optional => {
                     self.warn(&format!("{error}; the credential is not compared"));
                 }
-                read => credential = Some(self.named(read)?),
+                read => drop(
+                    request.secrets.credentials.insert(used.route.to_owned(), self.named(read)?),
+                ),
             }
         }
-        if let Some((certificate, own_key)) = file.certificate() {
-            let own_key = Some(own_key).filter(|_| secrecy == Secrecy::Required);
-            let read = self.certificate(certificate, own_key, file.domain().unwrap_or_default());
-            let (chain, read_key) = self.named(read.map_err(|it| about(&["domain"], it)))?;
-            (api.certificate, key) = (Some(chain), read_key);
+        if let Some((certificate, key)) = file.certificate() {
+            let key = Some(key).filter(|_| secrecy == Secrecy::Required);
+            let read = self.certificate(certificate, key, file.domain().unwrap_or_default());
+            let (chain, key) = self.named(read.map_err(|it| about(&["domain"], it)))?;
+            (request.certificate, request.secrets.certificate_key) = (Some(chain), key);
         }
-        Ok(ApiInput { api, credential, key })
+        Ok((file.name(), request))
     }
 
     fn wanted(&self, file: Environment) -> anyhow::Result<WantedApi> {
-        let document = file.openapi().map(|path| match path.contains("://") {
-            // The same file must give the same API, whatever the service runs at that moment.
-            true => bail!("expected a path; download the document, and keep it beside this file"),
-            false => read(&self.beside(path), MAX_BODY),
-        });
-        let document =
-            document.transpose().map_err(|it| file.error(&["openapi"], format!("{it:#}")))?;
+        let document = self.document(&file)?;
         Ok(WantedApi::new(file, document.as_deref())?)
+    }
+
+    fn document(&self, file: &Environment) -> anyhow::Result<Option<String>> {
+        let Some(DocumentSource::Path(path)) = file.openapi() else { return Ok(None) };
+        let text = match path.contains("://") {
+            // The same file must give the same API, whatever the service runs at that moment.
+            true => {
+                Err(anyhow!("expected a path; download the document, and keep it beside this file"))
+            }
+            false => {
+                read(&self.beside(path), MAX_DOCUMENT).and_then(|it| Ok(decode(&it)?.into_owned()))
+            }
+        };
+        Ok(Some(text.map_err(|it| file.error(&["openapi"], format!("{it:#}")))?))
     }
 
     /// A path in the file is relative to the file.
@@ -169,11 +172,14 @@ impl FileChoice {
         Ok(variable(name).with_context(|| format!("the variable {shown} is not set"))?.into())
     }
 
-    fn credential(&self, source: &Source, header: &str) -> anyhow::Result<String> {
+    fn credential(
+        &self,
+        CredentialUse { source, header, .. }: &CredentialUse<'_>,
+    ) -> anyhow::Result<String> {
         let bytes = self.secret(source)?;
-        let text = turnpike_control::text_file::decode(&bytes)?;
+        let text = decode(&bytes)?;
         let has_name = text.trim_start().to_ascii_lowercase().starts_with(&format!("{header}: "));
-        let line = match has_name || header == "authorization" {
+        let line = match has_name || *header == "authorization" {
             true => text.into_owned(),
             false => format!("{header}: {}", text.trim()),
         };
@@ -185,8 +191,7 @@ impl FileChoice {
         Ok(credential.value)
     }
 
-    /// Reads a certificate, and checks its key. The stack would hide these errors, because they may
-    /// quote a secret.
+    /// Reads a certificate, and checks its key.
     fn certificate(
         &self,
         source: &Source,

@@ -1,34 +1,33 @@
 //! `turnpike apply`, `diff` and `delete`: the commands for a file that describes an API.
 //!
-//! `turnpike-api-file` decides what has to change, and the stack engine changes it. This module reads
-//! the files and the cluster, and makes the calls.
+//! The node decides what has to change, and changes it. This module reads the files, and prints.
 
-mod changes;
 mod inputs;
-mod observation;
-mod plans;
-mod portal;
 mod preview;
-mod stack;
 
 use std::process::ExitCode;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail, ensure};
 use clap::Args;
 use clap::builder::Resettable;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::endpoint::Admin;
-use super::output::{self, Output};
-use super::rollout_wait::Wait;
-use changes::Session;
+use super::output::{self, Output, Progress};
+use super::remote::{Refused, Remote, encoded};
+use super::rollout_wait::{POLL, Wait, seconds};
 use inputs::{FileChoice, Secrecy};
-use stack::{ApiStack, Patience, StackAge};
-use turnpike_api_file::{Observed, Proposal};
-use turnpike_import::all;
-use turnpike_model::access::refusal;
-use turnpike_model::json::{take, text};
+use preview::Outcome;
+use turnpike_apply::{Applied, ApplyRequest, Review};
+use turnpike_import::fate::{self, Fate};
+use turnpike_import::url_of;
+use turnpike_model::json::text;
 
+/// Timeout for a certificate and a portal's pages, after the deployment is live.
+const COMPLETION_TIMEOUT: Duration = Duration::from_secs(300);
+/// Pause between two checks of them.
+const COMPLETION_POLL: Duration = Duration::from_millis(250);
 /// The exit status of `diff` if the cluster differs from the file.
 const DIFFERS: u8 = 3;
 
@@ -54,13 +53,13 @@ pub(super) struct Apply {
     #[arg(long)]
     allow_unprotected: bool,
     /// Only check the file and all its environments, without a cluster or secrets.
-    #[arg(long, conflicts_with_all = ["wait", "print_template"])]
-    check: bool,
-    /// Print the CloudFormation template that the file stands for, and change nothing.
     #[arg(long, conflicts_with = "wait")]
-    print_template: bool,
+    check: bool,
+    /// Wait this long for an upgrade of the cluster that the apply needs [default: fail at once].
+    #[arg(long, value_name = "DURATION", value_parser = seconds, env = "TURNPIKE_UPGRADE_TIMEOUT")]
+    upgrade_timeout: Option<u64>,
     /// Print the JSON Schema of such files, for editors.
-    #[arg(long, conflicts_with_all = ["file", "env", "check", "wait", "print_template"])]
+    #[arg(long, conflicts_with_all = ["file", "env", "check", "wait"])]
     print_schema: bool,
     #[command(flatten)]
     admin: Admin,
@@ -69,7 +68,7 @@ pub(super) struct Apply {
     output: Output,
 }
 
-/// Compare an API with its file, including changes that were made by hand.
+/// Show what applying a file would change.
 ///
 /// The exit status is 0 if the cluster matches the file, and 3 if it does not.
 #[derive(Args)]
@@ -83,8 +82,9 @@ pub(super) struct Diff {
     output: Output,
 }
 
-/// Delete the API that a file describes. Its keys and their usage stay.
+/// Delete a service, by its file or its name. Its keys and their usage stay.
 #[derive(Args)]
+#[command(mut_arg("file", |file| file.value_name("FILE|NAME").help("The service's file, or its name")))]
 pub(super) struct Delete {
     #[command(flatten)]
     file: FileChoice,
@@ -107,113 +107,154 @@ impl Apply {
             return self
                 .output
                 .print(&json!({"apis": names}), format!("valid: {}", names.join(", ")));
-        } else if self.print_template {
-            let input = self.file.read(Secrecy::Unread)?;
-            let mut template = Proposal::new(&input.api, &Observed::default()).template;
-            output::mention(
-                "note: this template is for a new stack; for an API that exists, edit the \
-                 template that `aws cloudformation get-template` prints",
-            );
-            // Without this record, an apply refuses to overwrite the stack that the template creates.
-            take(&mut template, "Metadata");
-            return Ok(output::json(&template)?);
         }
-        let (input, remote) = (self.file.read(Secrecy::Required)?, self.admin.remote()?);
-        remote.require_supported_release().await?;
-        let session = Session::new(&remote, &input);
-        let review = session.review(Patience::Repair).await?;
+        let ((name, mut request), remote) =
+            (self.file.read(Secrecy::Required)?, self.admin.remote()?);
+        (request.yes, request.allow_unprotected) = (self.yes, self.allow_unprotected);
+        request.remove_plans_with_keys = self.remove_plans_with_keys;
+        let mut review = self.send(&remote, &name, &request).await?;
+        review.warnings.iter().for_each(|it| self.file.warn(it));
         match self.output {
-            Output::Table => output::say(preview::lines(&input.api, &review)),
+            Output::Table => output::say(preview::lines(&name, &review)),
             Output::Json => preview::warn_of_openings(&review),
         }
-        if let Some(why) = review.proposal.refusal {
+        if let Some(why) = &review.refusal {
             bail!("{why}; nothing was changed");
-        }
-        let omissions = &review.proposal.omissions;
-        ensure!(
-            omissions.is_empty() || self.allow_unprotected,
-            "{}, or state it in the file, as with `auth: none` or `allow: off`",
-            refusal("apply", omissions)
-        );
-        let with_keys = review.plans_with_keys().join(", ");
-        ensure!(
-            with_keys.is_empty() || self.remove_plans_with_keys,
-            "the file no longer has plans whose keys would stop working: {with_keys}; move their \
-             keys to another plan, or add --remove-plans-with-keys; nothing was changed"
-        );
-        // A new API replaces nothing, so it needs no confirmation.
-        if !self.yes && review.observed.exists() && !review.differences.is_empty() {
+        } else if review.applied.is_none() {
             if self.output == Output::Json {
-                output::mention(preview::lines(&input.api, &review));
+                output::mention(preview::lines(&name, &review));
             }
-            let is_confirmed = output::confirm("Apply these changes?")?;
-            ensure!(is_confirmed, "the apply was canceled; nothing was changed");
             ensure!(
-                session.review(Patience::Repair).await?.is_like(&review),
-                "the API has changed since the preview; nothing was changed, so apply again"
+                output::confirm("Apply these changes?")?,
+                "the apply was canceled; nothing was changed"
             );
+            request.confirms = Some(review.token.clone());
+            review.applied = self.send(&remote, &name, &request).await?.applied;
         }
-        let mut applied = session.apply(&review).await?;
+        let applied = review.applied.take();
+        let applied = applied.context(
+            "the API has changed since the preview; nothing was changed, so apply again",
+        )?;
+        let url = url_of(&remote, &applied.api, &applied.stage, true).await;
+        let fate = if applied.is_live { Fate::Live } else { Fate::Pending };
+        let mut outcome = Outcome { name, review, applied, url, fate };
         // The output comes first even after a rollback, because it names the API.
-        let finished = session.finish(&mut applied, &review, &self.wait).await;
-        self.output.print(&applied.to_json(&review), applied.lines(&input.api, &review))?;
+        let finished = self.finish(&remote, &mut outcome).await;
+        self.output.print(&outcome.to_json(), outcome.lines())?;
         finished
+    }
+
+    async fn send(
+        &self,
+        remote: &Remote,
+        name: &str,
+        request: &ApplyRequest,
+    ) -> anyhow::Result<Review> {
+        let (start, progress) = (Instant::now(), Progress::new());
+        loop {
+            let is_patient = self.upgrade_timeout.is_some_and(|it| start.elapsed().as_secs() < it);
+            match review(remote, "PUT", name, request).await {
+                Err(error)
+                    if is_patient && error.downcast_ref().is_some_and(Refused::needs_upgrade) =>
+                {
+                    progress.show_or_log("waiting until all members are upgraded");
+                    tokio::time::sleep(POLL).await;
+                }
+                result => return result,
+            }
+        }
+    }
+
+    /// Waits for the rollout if that is asked for, and for what follows a live deployment.
+    async fn finish(
+        &self,
+        remote: &Remote,
+        Outcome { name, applied, fate, .. }: &mut Outcome,
+    ) -> anyhow::Result<()> {
+        if self.wait.wait && !applied.is_live {
+            let path = fate::path(&applied.api, &applied.stage);
+            let mut standing = remote.get(&path).await?;
+            self.wait.follow(remote, (&path, &applied.deployment_id), &mut standing).await?;
+            *fate = Fate::of(&standing, &applied.deployment_id);
+            fate.require_live()?;
+        }
+        let (start, progress) = (Instant::now(), Progress::new());
+        while let Some(awaited) = applied.awaits.as_ref().filter(|_| *fate == Fate::Live) {
+            if let Some(problem) = &applied.problem {
+                bail!("the API is live, but the cluster has not completed the apply: {problem}");
+            }
+            ensure!(
+                start.elapsed() < COMPLETION_TIMEOUT,
+                "the API is live, but the cluster still waits for {awaited}"
+            );
+            progress.show_or_log(&format!("waiting for {awaited}"));
+            tokio::time::sleep(COMPLETION_POLL).await;
+            let Applied { awaits, problem, portal_url, is_live, .. } =
+                serde_json::from_value(remote.get(&path(name)).await?)?;
+            // Another apply may have started the next rollout.
+            (applied.awaits, applied.problem, applied.portal_url) =
+                (awaits.filter(|_| is_live), problem, portal_url);
+        }
+        Ok(())
     }
 }
 
 impl Diff {
     pub(super) async fn run(&self) -> anyhow::Result<ExitCode> {
-        let (input, remote) = (self.file.read(Secrecy::Optional)?, self.admin.remote()?);
-        remote.require_supported_release().await?;
-        let review = Session::new(&remote, &input).review(Patience::Wait).await?;
+        let (name, request) = self.file.read(Secrecy::Optional)?;
+        let review = review(&self.admin.remote()?, "POST", &name, &request).await?;
+        review.warnings.iter().for_each(|it| self.file.warn(it));
         let is_same = review.differences.is_empty();
         let result = json!({
-            "api": review.observed.api(),
+            "api": review.api,
             "matches": is_same,
             "differences": review.differences,
             "notes": review.notes,
         });
-        self.output.print(&result, preview::lines(&input.api, &review))?;
+        self.output.print(&result, preview::lines(&name, &review))?;
         Ok(if is_same { ExitCode::SUCCESS } else { ExitCode::from(DIFFERS) })
     }
 }
 
 impl Delete {
     pub(super) async fn run(&self) -> anyhow::Result<()> {
-        let (file, remote) = (self.file.select()?, self.admin.remote()?);
-        let (name, stack) = (file.name(), ApiStack::new(&remote, &file));
-        let Some((observed, StackAge { created, .. })) = stack.observe(Patience::Repair).await?
-        else {
-            let result = json!({"api": null, "keptPlans": {}});
-            return self.output.print(&result, format!("there is no API {name} from a file"));
+        let (name, query) = match self.file.service_name() {
+            Some(name) => (name, String::new()),
+            None => self
+                .file
+                .select()
+                .map(|(file, _)| (file.name(), format!("?baseName={}", file.base_name)))?,
         };
+        let remote = self.admin.remote()?;
         if !self.yes && !output::confirm(&format!("Delete the API {name}?"))? {
             bail!("the deletion was canceled; nothing was changed");
         }
-        portal::withdraw(&remote, &observed, &observed.portals()).await?;
-        // The API goes first, so that it never serves without its web ACL.
-        if let Some(api) = observed.api() {
-            if let Some(domain) = observed.domain() {
-                let path = format!("/v2/domainnames/{domain}/apimappings");
-                for mapping in all(&remote, &format!("{path}?"), "items").await? {
-                    ensure!(
-                        mapping["apiId"] == api,
-                        "the domain name {domain} also leads to the API {}; remove that mapping first",
-                        text(&mapping["apiId"])
-                    );
-                }
-                remote.call("DELETE", &format!("/v2/domainnames/{domain}"), None).await?;
-            }
-            let deleted = remote.call("DELETE", &format!("/v2/apis/{api}"), None).await;
-            deleted.with_context(|| format!("can't delete the API {name}"))?;
-        }
-        let kept = plans::delete_unused(&remote, observed.plans(), created).await?;
-        let mut lines = vec![format!("deleted the API {name}")];
-        for (plan, id) in &kept {
-            let renamed = plans::retire(&remote, &format!("{name}-{plan}"), id).await?;
-            lines.push(format!("kept the plan {plan} for its keys and usage, as {renamed}"));
-        }
-        stack.delete().await?;
-        self.output.print(&json!({"api": observed.api(), "keptPlans": kept}), output::lines(lines))
+        let deleted = remote.call("DELETE", &(path(&name) + &query), None).await?;
+        let mut lines = vec![match deleted["api"] {
+            Value::Null => format!("there is no API {name}"),
+            _ => format!("deleted the API {name}"),
+        }];
+        let kept = deleted["planNames"].as_object().into_iter().flatten();
+        lines.extend(kept.map(|(plan, it)| {
+            format!("kept the plan {plan} for its keys and usage, as {}", text(it))
+        }));
+        self.output.print(
+            &json!({"api": deleted["api"], "keptPlans": deleted["keptPlans"]}),
+            output::lines(lines),
+        )
     }
+}
+
+/// The admin route of a service.
+pub(super) fn path(name: &str) -> String {
+    format!("/_turnpike/services/{}", encoded(name))
+}
+
+async fn review(
+    remote: &Remote,
+    method: &str,
+    name: &str,
+    request: &ApplyRequest,
+) -> anyhow::Result<Review> {
+    Ok(serde_json::from_value(remote.call(method, &path(name), Some(json!(request))).await?)?)
 }

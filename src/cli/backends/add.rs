@@ -191,8 +191,10 @@ pub(super) async fn run(api: &Api, name: &str, targets: &[Target], options: &Opt
             "pool {name} uses {current}, and cannot change to {wanted}; create another pool"
         );
     }
-    let is_attached =
-        existing.as_ref().is_some_and(|it| !items(&it["LoadBalancerArns"]).is_empty());
+    // A service's pool needs no load balancer.
+    let is_attached = existing.as_ref().is_some_and(|it| {
+        it["ServiceApiId"].is_string() || !items(&it["LoadBalancerArns"]).is_empty()
+    });
     let balancer = if is_attached { None } else { unused_balancer(api, name).await? };
     let is_new = existing.is_none();
     let group = match existing {

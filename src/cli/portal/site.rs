@@ -9,9 +9,9 @@ use crate::items::require_stage;
 use crate::items::table;
 use crate::output::{self, Outcome, Progress};
 use crate::remote::{Remote, encoded};
-use turnpike_console::selling::new_portal;
 use turnpike_import::apis::find_any;
 use turnpike_model::json::text;
+use turnpike_model::portal::new_portal;
 
 /// The arguments of `publish`.
 #[derive(Args)]

@@ -11,9 +11,9 @@ use anyhow::Context;
 use serde_json::{Value, json};
 
 use crate::remote::Remote;
-use turnpike_console::selling::new_portal;
 use turnpike_import::Client;
 use turnpike_model::json::text;
+use turnpike_model::portal::new_portal;
 
 const API: &str = include_str!("sample_api.yaml");
 const PAGE: &str = include_str!("sample_page.md");

@@ -1,91 +1,67 @@
-//! The costs of a file's routes, which become tags of the API (docs/units.md).
+//! The costs of a file's routes (docs/units.md).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use crate::file::Environment;
+use crate::options::PlanLimits;
 use crate::pattern::RoutePattern;
-use crate::routes::{RouteLayer, Routes};
+use crate::routes::{Layers, RouteLayer};
 use crate::settings::RouteCost;
-use crate::tags::PlanLimits;
 use crate::yaml::FileError;
-use turnpike_control::tag_limits::{MAX_KEY, MAX_VALUE};
-use turnpike_model::cost::{COST_TAG, Cost, CostSource};
-use turnpike_model::rest::{Measure, Strings};
+use turnpike_model::cost::{Cost, CostSource};
 
 /// The costs that the entries of `routes` set.
 pub(crate) struct FileCosts<'a> {
     file: &'a Environment,
-    /// From the most general entry to the most specific one.
-    entries: Vec<(&'a RouteLayer<'a>, Cost)>,
+    layers: &'a Layers<'a>,
+    /// By the keys of the entries.
+    entries: HashMap<&'a str, Cost>,
+    /// The keys of the entries that cover a route which needs a key.
+    used: BTreeSet<&'a str>,
 }
 
 impl<'a> FileCosts<'a> {
-    pub(crate) fn new(
-        file: &'a Environment,
-        layers: &'a [RouteLayer<'a>],
-    ) -> Result<Self, FileError> {
-        let mut entries = Vec::new();
-        for layer in layers {
+    pub(crate) fn new(file: &'a Environment, layers: &'a Layers<'a>) -> Result<Self, FileError> {
+        let mut entries = HashMap::new();
+        for layer in layers.all {
             if let Some(written) = layer.settings.and_then(|it| it.cost.as_deref()) {
                 let error = |why| file.error(&["routes", layer.key, "cost"], why);
-                entries.push((layer, cost(written).map_err(error)?));
+                entries.insert(layer.key, cost(written).map_err(error)?);
             }
         }
-        Ok(Self { file, entries })
+        Ok(Self { file, layers, entries, used: BTreeSet::new() })
     }
 
-    /// One tag for each route that needs a key, and whose cost is not the default.
-    pub(crate) fn tags(&self, routes: &Routes) -> Result<Strings, FileError> {
-        let mut tags = Strings::new();
-        for (pattern, _) in routes.iter().filter(|(_, route)| route.access.needs_key) {
-            let deciding = self.entries.iter().rfind(|(layer, _)| layer.covers(pattern));
-            self.check_overlaps(pattern, deciding)?;
-            let Some((layer, cost)) = deciding.filter(|it| it.1 != *Cost::DEFAULT) else {
-                continue;
-            };
-            let name = format!("{COST_TAG}{pattern}");
-            if name.chars().count() > MAX_KEY {
-                let limit = MAX_KEY - COST_TAG.len();
-                let problem =
-                    format!("a route with a cost can have at most {limit} characters: {pattern}");
-                return Err(self.file.error(&["routes", layer.key, "cost"], problem));
-            }
-            tags.insert(name, cost.to_string());
-        }
-        Ok(tags)
-    }
-
-    /// Rejects a route that would serve some requests of a costlier entry. `deciding` has its own cost.
-    fn check_overlaps(
-        &self,
-        route: &RoutePattern,
-        deciding: Option<&(&RouteLayer<'_>, Cost)>,
-    ) -> Result<(), FileError> {
-        let (own, cost) = deciding.map_or((None, Cost::DEFAULT), |it| (it.0.pattern, &it.1));
-        let is_bypassed = |(layer, other): &&(&RouteLayer<'_>, Cost)| {
-            layer.loses_requests_to(route, own) && !cost.covers(other)
+    /// The cost of a route that needs a key, unless it is the default. Rejects a route that would serve
+    /// some requests of a costlier entry.
+    pub(crate) fn of(&mut self, route: &RoutePattern) -> Result<Option<Cost>, FileError> {
+        let overlapping = self.layers.overlapping(route).into_iter().filter(|it| !it.is_implied);
+        let with_cost: Vec<_> =
+            overlapping.filter_map(|it| Some((it, self.entries.get(it.key)?))).collect();
+        let covering = || with_cost.iter().filter(|(layer, _)| layer.covers(route));
+        self.used.extend(covering().map(|(layer, _)| layer.key));
+        let deciding = covering().next_back();
+        let (own, cost) =
+            deciding.map_or((None, Cost::DEFAULT), |it| (it.0.pattern.as_ref(), it.1));
+        let mut costlier = with_cost.iter().filter(|(_, other)| !cost.covers(other));
+        let Some((layer, _)) = costlier.find(|(layer, _)| layer.loses_requests_to(route, own))
+        else {
+            return Ok(Some(cost.clone()).filter(|it| it != Cost::DEFAULT));
         };
-        let Some((layer, _)) = self.entries.iter().find(is_bypassed) else { return Ok(()) };
         let problem = format!(
             "the route {route} takes some of these requests without this cost; give it its own cost"
         );
         Err(self.file.error(&["routes", layer.key], problem))
     }
 
-    /// The costs that may not do what their author expects.
-    pub(crate) fn warnings(
-        &self,
-        routes: &Routes,
-        plans: &BTreeMap<String, PlanLimits>,
-    ) -> Vec<String> {
-        let in_units = || plans.iter().filter(|(_, plan)| plan.measure == Measure::Units);
-        let warning = |(layer, cost): &(&RouteLayer<'_>, Cost)| {
-            let too_small = in_units()
-                .find(|(_, plan)| plan.quota.is_some_and(|it| u64::from(it.0) < cost.reserve()));
-            let problem = if !routes
-                .iter()
-                .any(|(it, route)| layer.covers(it) && route.access.needs_key)
-            {
+    /// The costs that may not do what their author expects, after all routes have got theirs.
+    pub(crate) fn warnings(&self, plans: &BTreeMap<String, PlanLimits>) -> Vec<String> {
+        let in_units = || plans.iter().filter(|(_, plan)| plan.counts_units());
+        let warning = |layer: &RouteLayer<'_>| {
+            let cost = self.entries.get(layer.key).filter(|_| !layer.is_implied)?;
+            let too_small =
+                in_units().find(|(_, plan)| plan.quota.is_some_and(|it| it.0 < cost.reserve()));
+            let problem = if !self.used.contains(layer.key) {
                 "this has no effect, because the route requires no key".to_owned()
             } else if in_units().next().is_none() {
                 "this has no effect, because no plan counts units; write a quota such as 1000 \
@@ -103,7 +79,7 @@ impl<'a> FileCosts<'a> {
             };
             Some(self.file.error(&["routes", layer.key, "cost"], problem).to_string())
         };
-        self.entries.iter().filter_map(warning).collect()
+        self.layers.all.iter().filter_map(warning).collect()
     }
 }
 
@@ -117,10 +93,5 @@ fn cost(written: &RouteCost) -> Result<Cost, String> {
         (None, None, Some(paths)) => CostSource::json(paths.items.iter().map(|it| it.0.as_str()))?,
         _ => return Err("expected a number, or a mapping with either header or json".to_owned()),
     };
-    let cost =
-        Cost::Reported { source, reserve: written.reserve.as_ref().map_or(1, |it| it.0.into()) };
-    if cost.to_string().len() > MAX_VALUE {
-        return Err(format!("the cost takes more than {MAX_VALUE} characters; remove a path"));
-    }
-    Ok(cost)
+    Ok(Cost::Reported { source, reserve: written.reserve.as_ref().map_or(1, |it| it.0.into()) })
 }

@@ -3,20 +3,19 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::stage_guard::StageGuard;
 use turnpike_model::json::{scalar, written};
 
 /// Maximum length of a value in a line, in characters.
 const MAX_SHOWN: usize = 400;
 
-/// The values of settings in words, by their names in the file.
-pub(crate) type SettingValues = BTreeMap<String, String>;
+/// The values of settings as a file has them, by names such as `limits.rate`.
+pub type SettingValues = BTreeMap<String, Value>;
 
 /// When a change reaches callers.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Timing {
     /// With the new deployment, and therefore through the rollout.
@@ -26,12 +25,10 @@ pub enum Timing {
     AtOnce,
     /// After the new deployment is live.
     AfterDeployment,
-    /// Never, because it concerns only the API's undeployed definition.
-    Undeployed,
 }
 
 /// One setting that differs.
-#[derive(Clone, Debug, Default, PartialEq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct SettingDifference {
     /// The setting, such as `plans.free.quota`.
@@ -44,17 +41,15 @@ pub struct SettingDifference {
     pub routes: Vec<String>,
     /// Whether the change may let someone in.
     pub opens_access: bool,
-    /// The guard outside the deployment that the change concerns.
-    #[serde(skip)]
-    pub guard: Option<StageGuard>,
-    /// Whether the cluster's value was not set by an apply.
-    pub changed_by_hand: bool,
     /// When the change reaches callers.
     pub applies: Timing,
+    /// The full name of the setting for each route, if the change is one of routes.
+    #[serde(skip)]
+    pub parts: Vec<String>,
     /// The deployed routes whose callers the change may reject.
     #[serde(skip)]
     pub rejects: Vec<String>,
-    /// The recent requests of those routes, if the caller has looked them up.
+    /// The recent requests of those routes, if all nodes have reported them.
     pub recent_requests: Option<u64>,
 }
 
@@ -65,10 +60,12 @@ impl SettingDifference {
     }
 
     /// The differences between two sets of values.
-    pub(crate) fn between(before: &SettingValues, after: &SettingValues) -> Vec<Self> {
+    pub fn between(before: &SettingValues, after: &SettingValues) -> Vec<Self> {
         let added = after.keys().filter(|name| !before.contains_key(*name));
         let changed = before.keys().chain(added).filter(|it| before.get(*it) != after.get(*it));
-        changed.map(|it| Self::new(it, before.get(it).cloned(), after.get(it).cloned())).collect()
+        changed
+            .map(|it| Self::new(it, before.get(it).map(words), after.get(it).map(words)))
+            .collect()
     }
 }
 
@@ -97,6 +94,7 @@ pub(crate) fn words(value: &Value) -> String {
             let entries = all.iter().map(|(key, it)| format!("{key}: {}", words(it)));
             format!("{{{}}}", entries.collect::<Vec<_>>().join(", "))
         }
+        Value::Null => "null".to_owned(),
         other => scalar(other).unwrap_or_else(|| written(other)),
     }
 }

@@ -11,9 +11,20 @@ use crate::schema::{NEVER_OFF, WITH_ENTRIES};
 use crate::settings::Settings;
 use crate::values::{flag, suggestion};
 use crate::yaml::{self, FileError, Lines, Path};
-use turnpike_model::json::{members, take};
+use turnpike_model::json::{children, members, take};
+use turnpike_model::service::MAX_ROUTES;
 
 const ENVIRONMENTS: &str = "environments";
+/// Maximum number of plans.
+pub(crate) const MAX_PLANS: usize = 50;
+/// Maximum number of entries of each long setting.
+const LIMITS: [(&str, usize); 5] = [
+    ("allow", 10_000),
+    ("deny", 10_000),
+    (ENVIRONMENTS, 100),
+    ("plans", MAX_PLANS),
+    ("routes", MAX_ROUTES),
+];
 
 /// A file whose keys and values are valid.
 pub struct ApiFile {
@@ -25,9 +36,9 @@ pub struct ApiFile {
 /// The settings of one environment, or those at the top level.
 pub struct Environment {
     /// The file's `name`.
-    pub(crate) base_name: String,
+    pub base_name: String,
     /// The environment's name.
-    pub(crate) label: Option<String>,
+    pub label: Option<String>,
     pub(crate) settings: Settings,
     /// The keys of `routes` as they are written.
     pub(crate) route_keys: Vec<String>,
@@ -48,6 +59,7 @@ impl ApiFile {
         if let Some(kind) = other_kind(&root) {
             return Err(FileError(format!("expected a name and a backend, but this is {kind}")));
         }
+        check_counts(&root, &lines)?;
         fill_blanks(&mut root, &mut Vec::new(), &lines)?;
         // Each environment is checked as it is written, so that an error has the right line.
         let mut written = without_switched_off(root.clone());
@@ -106,14 +118,14 @@ impl ApiFile {
 }
 
 impl Environment {
-    /// The name of the API and of its stack.
+    /// The name of the service.
     pub fn name(&self) -> String {
         let suffix = self.label.as_ref().map(|label| format!("-{label}"));
         self.base_name.clone() + &suffix.unwrap_or_default()
     }
 
     /// Whether the file turns off a setting, or one that contains it.
-    pub(crate) fn is_off(&self, keys: &[&str]) -> bool {
+    pub fn is_off(&self, keys: &[&str]) -> bool {
         self.switched_off
             .iter()
             .any(|path| keys.get(..path.len()).is_some_and(|start| path[..] == *start))
@@ -127,6 +139,23 @@ impl Environment {
         let is_inherited = !self.lines.has(&own) && self.lines.has(&path);
         self.lines.error(if is_inherited { &path } else { &own }, problem)
     }
+}
+
+/// Tests the limits of a file's lists and mappings, before any work on their entries.
+fn check_counts(root: &Value, lines: &Lines) -> Result<(), FileError> {
+    let environments =
+        members(&root[ENVIRONMENTS]).map(|(label, it)| (vec![ENVIRONMENTS, label], it));
+    for (start, settings) in [(Vec::new(), root)].into_iter().chain(environments) {
+        for (name, limit) in LIMITS {
+            let count = children(&settings[name]).count();
+            if count > limit {
+                let path: Path = start.iter().chain([&name]).map(|it| (*it).to_owned()).collect();
+                return Err(lines
+                    .error(&path, format!("there are {count} entries, but the limit is {limit}")));
+            }
+        }
+    }
+    Ok(())
 }
 
 /// What a file is, if it is one of those that people may mistake for an API file.
@@ -211,6 +240,9 @@ fn without_switched_off(mut settings: Value) -> Value {
     for name in WITH_ENTRIES {
         if let Some(Value::Object(entries)) = all.get_mut(name) {
             entries.retain(|key, it| !is_off(it) || !is_known(json!({name: {key: it}})));
+            for entry in entries.values_mut().filter_map(Value::as_object_mut) {
+                entry.retain(|key, it| !(is_off(it) && ["quota", "rate"].contains(&key.as_str())));
+            }
         }
     }
     settings

@@ -1,29 +1,22 @@
-//! The file that describes an API, and its translation into a stack (docs/api-file.md).
+//! The file that describes a service (docs/api-file.md).
 //!
 //! [`ApiFile::parse`] reads the file, and [`ApiFile::select`] gives the settings of one environment.
-//! [`WantedApi::new`] adds the files that they name. [`Proposal::new`] compares the result with what
-//! the caller has [`Observed`] in the cluster, and writes the stack's next template. Nothing in this
-//! crate does I/O.
+//! [`WantedApi::new`] turns those into a service. [`ServiceChange`] compares that with another one, and
+//! [`write_file`] goes the other way. Nothing in this crate does I/O.
 
-mod proposal;
+mod change;
+mod export;
 
 mod omissions;
-mod transition;
 
-mod resource_differences;
-mod route_differences;
-mod template;
-
-mod observed;
 mod wanted;
 
+mod costs;
+mod published;
 mod warnings;
 
 mod document;
-mod record;
-mod tags;
-
-mod guards;
+mod options;
 mod routes;
 
 mod file;
@@ -32,11 +25,10 @@ mod schema;
 
 mod settings;
 
-mod costs;
 mod difference;
 mod forms;
 mod pattern;
-mod stage_guard;
+mod terms;
 mod values;
 mod variables;
 mod yaml;
@@ -44,13 +36,13 @@ mod yaml;
 #[cfg(test)]
 mod tests;
 
-pub use difference::{SettingDifference, Timing};
+pub use change::ServiceChange;
+pub use difference::{SettingDifference, SettingValues, Timing};
+pub use export::write_file;
 pub use file::{ApiFile, Environment};
-pub use observed::{Observed, PlanUse};
-pub use proposal::Proposal;
+pub use options::{LOG_FORMAT, PlanLimits, log_format_with_units};
+pub use pools::digest;
 pub use schema::schema;
 pub use settings::{Offer, Portal, Source};
-pub use stage_guard::StageGuard;
-pub use template::{CREDENTIAL_PARAMETER, KEY_PARAMETER};
-pub use wanted::{CertificateChain, WantedApi};
+pub use wanted::{CredentialUse, DEFAULT_PLAN, DocumentSource, MAX_DOCUMENT, WantedApi};
 pub use yaml::{FileError, MAX_FILE};

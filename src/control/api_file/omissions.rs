@@ -1,77 +1,49 @@
 //! Finds the openings that a file does not state. A value such as `auth: none`, `off` or a wider
 //! `allow` is its author's decision, whereas a missing line may be an accident.
 
-use crate::difference::SettingDifference;
-use crate::observed::Observed;
+use std::collections::{BTreeSet, HashMap};
+
 use crate::pattern::{self, RoutePattern};
-use crate::record::plan_id;
-use crate::route_differences::DeployedSettings;
-use crate::routes::{RouteLayer, Routes};
-use crate::stage_guard::StageGuard;
+use crate::routes::{Layers, RouteLayer, beside};
 use crate::wanted::WantedApi;
 use turnpike_model::access::{ApiOpening, Opening, RouteOpening};
+use turnpike_model::service::{RouteAuth, Service};
 
 /// A file, and what its stage has now.
 struct Change<'a> {
     api: &'a WantedApi,
-    layers: Vec<RouteLayer<'a>>,
-    observed: &'a Observed,
-    served: &'a Routes,
+    layers: Layers<'a>,
+    served: &'a Service,
+    /// The values of `auth` that the routes have now, by the key of the layer that will decide it.
+    replaced: HashMap<&'a str, BTreeSet<&'a RouteAuth>>,
 }
 
-/// The openings by omission, in words that follow "it would". If `is_current` is set, a deployment
-/// already has the file's routes.
-pub(crate) fn find(
-    api: &WantedApi,
-    observed: &Observed,
-    is_current: bool,
-    differences: &[SettingDifference],
-) -> Vec<String> {
-    let wanted = DeployedSettings::of_file(api);
-    let base = observed.parts_of(observed.base.as_deref()).map(DeployedSettings::of_parts);
-    let served = if is_current { &wanted } else { &base.unwrap_or_default() };
-    let layers = RouteLayer::all(&api.file).unwrap_or_default();
-    let change = Change { api, layers, observed, served: &served.routes };
-    let stage = api.file.stage();
-    let before = observed.record.guards.around(served.access(), stage);
-    let mut openings = api.guards.around(wanted.access(), stage).openings(&before);
-    openings.retain(|opening| !change.states(opening));
-    // The table has only the guards that an apply has set. The file has no word for the others.
-    let by_hand = differences.iter().filter(|it| {
-        let is_foreign = matches!(it.guard, Some(StageGuard::ForeignWebAcl | StageGuard::Endpoint));
-        it.opens_access
-            && it.changed_by_hand
-            && it.guard.is_some()
-            && (it.after.is_none() || is_foreign)
-    });
-    let by_hand = by_hand.map(|it| format!("remove {}, which was set by hand", it.setting));
+/// The openings by omission, in words that follow "it would".
+pub(crate) fn find(api: &WantedApi, served: &Service, openings: &[Opening]) -> Vec<String> {
     let has_lost_document = api.file.openapi().is_none()
         && !api.file.is_off(&["openapi"])
         && !served.routes.is_empty()
-        && wanted.access().routes_more_than(&served.access());
+        && !served.has_all_paths();
     let of_document = has_lost_document.then(|| "publish all paths, without `openapi`".to_owned());
-    let others = by_hand.chain(of_document).chain(of_plans(api, observed));
-    openings.iter().map(ToString::to_string).chain(others).collect()
-}
-
-/// The limits that the plans of both the file and the stack lose.
-fn of_plans(api: &WantedApi, observed: &Observed) -> Vec<String> {
-    let mut found = Vec::new();
-    for (name, limits) in &api.plans {
-        let before = &observed.template["Resources"][plan_id(name)]["Properties"];
-        for (setting, property, is_kept) in [
-            ("quota", "Quota", limits.quota.is_some()),
-            ("rate", "Throttle", limits.rate.is_some()),
-        ] {
-            if !is_kept && before[property].is_object() {
-                found.push(format!("remove the {setting} of the plan {name}"));
-            }
+    let Some(all) = RouteLayer::all(&api.file).ok().filter(|_| !openings.is_empty()) else {
+        return Vec::from_iter(of_document);
+    };
+    let mut change = Change { api, layers: Layers::new(&all), served, replaced: HashMap::new() };
+    for (pattern, route) in served.routes.iter().filter(|it| api.service.routes.contains_key(it.0))
+    {
+        if let Some(key) = change.auth_of(pattern) {
+            change.replaced.entry(key).or_default().insert(&route.auth);
         }
     }
-    found
+    openings
+        .iter()
+        .filter(|it| !change.states(it))
+        .map(ToString::to_string)
+        .chain(of_document)
+        .collect()
 }
 
-impl Change<'_> {
+impl<'a> Change<'a> {
     fn states(&self, opening: &Opening) -> bool {
         let (from, to, what) = match opening {
             Opening::Api(what) => return self.states_for_all(what),
@@ -81,6 +53,10 @@ impl Change<'_> {
             }
         };
         let is_off = |setting: &str| self.is_off_for(&from, setting);
+        // The paths that only an entry's `auth` has covered follow that entry.
+        let (from, to) = self
+            .entry_that_implied(&from)
+            .map_or((from.clone(), to), |it| (it.clone(), it.clone()));
         match what {
             RouteOpening::Key if self.omits_key(&from, &to) => is_off("auth"),
             RouteOpening::Bypass
@@ -88,33 +64,40 @@ impl Change<'_> {
             | RouteOpening::Authorization(_)
             | RouteOpening::Authorizer(_) => self.has_new_auth(&from, &to) || is_off("auth"),
             RouteOpening::Scopes => {
-                let has_scopes =
-                    self.api.routes.get(&to).is_some_and(|it| !it.access.scopes.is_empty());
+                let token = self.api.service.routes.get(&to).and_then(|it| it.auth.token.as_ref());
+                let has_scopes = token.is_some_and(|it| !it.scopes.is_empty());
                 (has_scopes && self.has_new_auth(&from, &to)) || is_off("auth")
             }
             RouteOpening::Input(_) => self.api.file.is_off(&["headers"]) || is_off("headers"),
             RouteOpening::Rate(_) => {
-                let (guards, before) = (&self.api.guards, &self.observed.record.guards);
-                let was_usual = before.own_rate(&from).is_none();
-                let has_usual = guards.rate.is_some() || self.api.file.is_off(&["limits", "rate"]);
-                // A route that falls back on the rate of a wider entry has only lost its own line.
-                let is_new = |rate| !before.route_rates.values().any(|it| *it == rate);
-                let has_line = self.layers.iter().any(|layer| {
-                    layer.pattern.is_some_and(|it| it.is_same(&from))
-                        && layer.settings.is_some_and(|it| it.rate.is_some())
-                });
-                has_line
-                    || guards.own_rate(&to).is_some_and(is_new)
-                    || (was_usual && has_usual)
-                    || is_off("rate")
+                let [new, old] =
+                    [(&self.api.service, &to), (self.served, &from)].map(|(service, route)| {
+                        service.routes.get(route).and_then(|it| it.rate.as_ref())
+                    });
+                let has_usual =
+                    self.api.service.rate.is_some() || self.api.file.is_off(&["limits", "rate"]);
+                let is_stated = match new {
+                    // A route that falls back on the rate of a wider entry has only lost its own line.
+                    Some(new) => {
+                        let bucket = RoutePattern::of_key(&new.bucket);
+                        old.is_none_or(|it| RoutePattern::of_key(&it.bucket).is_same(&bucket))
+                            || self
+                                .served
+                                .routes
+                                .get(&bucket)
+                                .is_none_or(|it| it.rate.as_ref() != Some(new))
+                    }
+                    None => old.is_none() && has_usual,
+                };
+                is_stated || is_off("rate")
             }
         }
     }
 
     fn states_for_all(&self, opening: &ApiOpening) -> bool {
-        let (file, guards) = (&self.api.file, &self.api.guards);
+        let (file, guards) = (&self.api.file, &self.api.service.firewall);
         match opening {
-            ApiOpening::Cors(_) => true,
+            ApiOpening::Cors(_) | ApiOpening::Preflights => true,
             ApiOpening::Allow => guards.allow.is_some() || file.is_off(&["allow"]),
             ApiOpening::Deny => !guards.deny.is_empty() || file.is_off(&["deny"]),
             ApiOpening::PerAddress => {
@@ -122,12 +105,16 @@ impl Change<'_> {
             }
             ApiOpening::Attacks => guards.attacks.is_some() || file.is_off(&["attacks"]),
             ApiOpening::Credential => {
-                let mut open = self.api.routes.iter().filter(|(_, route)| route.access.is_open());
+                let mut open = self
+                    .api
+                    .service
+                    .routes
+                    .iter()
+                    .filter(|(_, it)| it.auth.is_open() && it.credential_header.is_some());
                 open.all(|(pattern, _)| self.auth_of(pattern).is_some())
             }
             // A file has no words for these.
             ApiOpening::Policy
-            | ApiOpening::Preflights
             | ApiOpening::LiteralPaths
             | ApiOpening::DefaultEndpoint
             | ApiOpening::PrivateEndpoint
@@ -138,9 +125,21 @@ impl Change<'_> {
         }
     }
 
+    /// The entry beside a route that is gone, if both had the same `auth`, and the entry has another now.
+    fn entry_that_implied(&self, route: &RoutePattern) -> Option<&'a RoutePattern> {
+        let (own, wanted) = (beside(route), &self.api.service.routes);
+        let entry = self.layers.deciding(&own).0.pattern.as_ref().filter(|it| it.is_same(&own))?;
+        let before = &self.served.routes.get(entry)?.auth;
+        let is_changed = wanted.get(entry)?.auth != *before;
+        (is_changed
+            && !wanted.contains_key(route)
+            && self.served.routes.get(route)?.auth == *before)
+            .then_some(entry)
+    }
+
     /// The key of the layer whose `auth` a route gets, unless the route gets the default.
-    fn auth_of(&self, route: &RoutePattern) -> Option<&str> {
-        let (layer, _) = RouteLayer::deciding(&self.layers, route)?;
+    fn auth_of(&self, route: &RoutePattern) -> Option<&'a str> {
+        let (layer, _) = self.layers.deciding(route);
         (layer.pattern.is_some() || self.api.file.settings.auth.is_some()).then_some(layer.key)
     }
 
@@ -148,17 +147,15 @@ impl Change<'_> {
     /// that had another `auth` than `from`, that route has only lost a stricter line of its own.
     fn has_new_auth(&self, from: &RoutePattern, to: &RoutePattern) -> bool {
         let Some(key) = self.auth_of(to) else { return false };
-        let before = self.served.get(from).map(|it| &it.access);
-        let mut others = self.served.iter().filter(|(_, it)| Some(&it.access) != before);
-        !others.any(|(it, _)| self.api.routes.contains_key(it) && self.auth_of(it) == Some(key))
+        let before = self.served.routes.get(from).map(|it| &it.auth);
+        self.replaced.get(key).into_iter().flatten().all(|it| Some(*it) == before)
     }
 
     /// Whether a route keeps its tokens, and its `auth` no longer mentions the key beside them.
     fn omits_key(&self, from: &RoutePattern, to: &RoutePattern) -> bool {
-        let had_tokens = self.served.get(from).is_some_and(|it| it.access.issuer.is_some());
-        let auth = RouteLayer::deciding(&self.layers, to).and_then(|(layer, _)| {
-            layer.settings.map_or(&self.api.file.settings.auth, |it| &it.auth).as_ref()
-        });
+        let had_tokens = self.served.routes.get(from).is_some_and(|it| it.auth.token.is_some());
+        let (layer, _) = self.layers.deciding(to);
+        let auth = layer.settings.map_or(&self.api.file.settings.auth, |it| &it.auth).as_ref();
         had_tokens && auth.is_some_and(|it| it.key.is_none())
     }
 
@@ -169,7 +166,8 @@ impl Change<'_> {
             [all, key, own @ ..] => {
                 all == "routes"
                     && own.iter().all(|name| name == setting)
-                    && pattern::parse(key).is_ok_and(|it| it.covers(route))
+                    && pattern::parse(key)
+                        .is_ok_and(|it| it.covers(route) || beside(&it).covers(route))
             }
             [] => false,
         })

@@ -4,8 +4,14 @@ pub(crate) use turnpike_model::access::RoutePattern;
 use turnpike_model::rest::{PathPart, Verb};
 use turnpike_model::text::is_alphanumeric_or;
 
+/// Maximum length of a key.
+const MAX_KEY: usize = 512;
+
 /// Reads a key of `routes`.
 pub(crate) fn parse(text: &str) -> Result<RoutePattern, String> {
+    if text.len() > MAX_KEY {
+        return Err(format!("a route can have at most {MAX_KEY} characters"));
+    }
     let (verb, path) = match text.split_whitespace().collect::<Vec<_>>()[..] {
         [path] => (Some(Verb::Any), path),
         [verb, path] => (Verb::parse(&verb.to_ascii_uppercase()), path),

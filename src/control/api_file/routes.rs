@@ -1,65 +1,124 @@
-//! What each route does: as a file says it, and as a deployment has it.
+//! The layers of a file: its top-level settings, and the entries of `routes`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use serde::Serialize;
-use serde_json::{Value, json};
-
-use crate::difference::words;
 use crate::file::Environment;
 use crate::forms::{AnyForm, Several};
 use crate::pattern::RoutePattern;
 use crate::pools::Destination;
-use crate::settings::{Auth, Headers, RouteSettings};
-use crate::values::{Flag, HeaderValue, MappedHeader};
+use crate::settings::{Auth, Credential, Headers, RouteSettings};
+use crate::values::{Flag, HeaderValue, MappedHeader, RouteKey};
 use crate::yaml::FileError;
-use turnpike_model::access::{Callers, RouteAccess};
-use turnpike_model::json::{items, members, text};
-use turnpike_model::rest::{AuthorizationType, JwtIssuer, Strings};
-use turnpike_model::transparent::ANY_STATUS;
-use turnpike_rollouts::difference::Parts;
+use turnpike_model::access::{PatternRouter, Routing};
+use turnpike_model::rest::Verb;
+use turnpike_model::service::{HeaderChanges, RouteAuth, TokenCheck};
 
 /// Maximum number of scopes of a route.
 const MAX_SCOPES: usize = 10;
 
-/// All routes of an API.
-pub(crate) type Routes = BTreeMap<RoutePattern, RouteBehavior>;
-
-/// The behavior of one route.
-#[derive(Clone, Default, PartialEq, Serialize)]
-pub(crate) struct RouteBehavior {
-    pub(crate) access: RouteAuth,
-    /// The URI of the integration.
-    pub(crate) uri: String,
-    /// The request's parameter mappings.
-    pub(crate) request: Strings,
-    /// The response's parameter mappings.
-    pub(crate) response: Strings,
-}
-
-/// The value of a route's `auth`.
-#[derive(Clone, Default, PartialEq, Serialize)]
-pub(crate) struct RouteAuth {
-    pub(crate) needs_key: bool,
-    /// The issuer of tokens, or the name of another kind of authorization.
-    pub(crate) issuer: Option<String>,
-    pub(crate) audience: BTreeSet<String>,
-    pub(crate) scopes: BTreeSet<String>,
-}
-
 /// An entry of `routes`, or the top-level settings.
+#[derive(Default)]
 pub(crate) struct RouteLayer<'a> {
     /// `None` for the top level.
-    pub(crate) pattern: Option<&'a RoutePattern>,
+    pub(crate) pattern: Option<RoutePattern>,
     /// The key as it is written.
     pub(crate) key: &'a str,
     pub(crate) settings: Option<&'a RouteSettings>,
-    pub(crate) access: Option<RouteAuth>,
+    pub(crate) auth: Option<RouteAuth>,
     pub(crate) destination: Option<Destination>,
-    headers: &'a Headers,
+    pub(crate) credential: Option<&'a Credential>,
+    headers: Option<&'a Headers>,
+    /// Whether the layer only extends an entry's `auth` to the paths beside the entry's own.
+    pub(crate) is_implied: bool,
+    /// The position among all layers, from the most general to the most specific.
+    rank: usize,
+}
+
+/// The layers of a file, indexed by their patterns.
+pub(crate) struct Layers<'a> {
+    pub(crate) all: &'a [RouteLayer<'a>],
+    router: PatternRouter<'a, RouteLayer<'a>>,
 }
 
 impl<'a> RouteLayer<'a> {
+    /// Reads the layers of a file, from the most general to the most specific.
+    pub(crate) fn all(file: &'a Environment) -> Result<Vec<Self>, FileError> {
+        let mut layers = Self::written(file)?;
+        rank(&mut layers);
+        let written = Layers::new(&layers);
+        let implied = layers.iter().filter_map(|layer| {
+            let (pattern, auth) = (beside(layer.pattern.as_ref()?), layer.auth.as_ref()?);
+            let (deciding, around) = written.deciding(&pattern);
+            let is_stated = deciding.pattern.as_ref().is_some_and(|it| it.has_path_of(&pattern));
+            (!is_stated && around.admits_more_than(auth))
+                .then(|| (pattern, layer.key, auth.clone()))
+        });
+        let implied: Vec<_> = implied.collect();
+        layers.extend(implied.into_iter().map(|(pattern, key, auth)| Self {
+            pattern: Some(pattern),
+            key,
+            auth: Some(auth),
+            is_implied: true,
+            ..Self::default()
+        }));
+        rank(&mut layers);
+        Ok(layers)
+    }
+
+    fn written(file: &'a Environment) -> Result<Vec<Self>, FileError> {
+        let (settings, name) = (&file.settings, file.name());
+        let missing = || file.error(&["backend"], "add a backend, such as http://localhost:8000");
+        let backend = Destination::new(&name, settings.backend.as_ref().ok_or_else(missing)?);
+        let usual = match &settings.auth {
+            Some(auth) => route_auth(auth, &RouteAuth::default()),
+            None => Ok(RouteAuth { needs_key: file.has_plans, token: None }),
+        };
+        let usual = usual.map_err(|why| file.error(&["auth"], why))?;
+        let mut layers = vec![Self {
+            auth: Some(usual.clone()),
+            destination: Some(backend.map_err(|why| file.error(&["backend"], why))?),
+            credential: settings.backend_credential.as_deref(),
+            headers: Some(&settings.headers),
+            ..Self::default()
+        }];
+        let mut seen = HashMap::new();
+        for key in &file.route_keys {
+            let error =
+                |keys: &[&str], why: &str| file.error(&[&["routes", key], keys].concat(), why);
+            let pattern = crate::pattern::parse(key).map_err(|why| error(&[], &why))?;
+            if let Some(other) = seen.insert(pattern.shape(), key) {
+                return Err(error(&[], &format!("{other} matches the same requests; use one key")));
+            }
+            let Some(AnyForm(own)) = settings.routes.get(&RouteKey(pattern.clone())) else {
+                continue;
+            };
+            if own.backend_credential.is_some() && own.backend.is_none() {
+                return Err(error(
+                    &["backend-credential"],
+                    "add the backend that gets this credential",
+                ));
+            }
+            let auth = own.auth.as_ref().map(|auth| route_auth(auth, &usual));
+            let backend = own.backend.as_ref().map(|backend| Destination::new(&name, backend));
+            layers.push(Self {
+                pattern: Some(pattern),
+                key,
+                settings: Some(own),
+                auth: auth.transpose().map_err(|why| error(&["auth"], why))?,
+                destination: backend.transpose().map_err(|why| error(&["backend"], why))?,
+                credential: own.backend_credential.as_deref(),
+                headers: Some(&own.headers),
+                ..Self::default()
+            });
+        }
+        Ok(layers)
+    }
+
+    /// Whether the layer's settings apply to a route. Those for `GET` also apply to `HEAD`.
+    pub(crate) fn covers(&self, route: &RoutePattern) -> bool {
+        self.pattern.as_ref().is_none_or(|pattern| pattern.covers(&as_seen(route, pattern.verb)))
+    }
+
     /// Whether a route takes some of this layer's requests, although it gets a setting from a more
     /// general layer, whose pattern is `deciding`.
     pub(crate) fn loses_requests_to(
@@ -72,227 +131,108 @@ impl<'a> RouteLayer<'a> {
             let rank = Some(pattern.precedence());
             pattern.overlaps(route) && rank != between.start && between.contains(&rank)
         };
-        !self.covers(route) && self.pattern.is_some_and(is_bypassed)
+        !self.is_implied && !self.covers(route) && self.pattern.as_ref().is_some_and(is_bypassed)
     }
 
-    /// Reads the layers of a file, from the most general to the most specific.
-    pub(crate) fn all(file: &'a Environment) -> Result<Vec<Self>, FileError> {
-        let (settings, name) = (&file.settings, file.name());
-        let missing = || file.error(&["backend"], "add a backend, such as http://localhost:8000");
-        let backend = Destination::new(&name, settings.backend.as_ref().ok_or_else(missing)?);
-        let usual = match &settings.auth {
-            Some(auth) => RouteAuth::new(auth, &RouteAuth::default()),
-            None => Ok(RouteAuth { needs_key: file.has_plans, ..Default::default() }),
+    /// Adds the layer's headers to those of a request and of a response.
+    pub(crate) fn add_headers(&self, request: &mut HeaderChanges, response: &mut HeaderChanges) {
+        let add = |all: &mut HeaderChanges, own: &BTreeMap<MappedHeader, Option<HeaderValue>>| {
+            all.extend(own.iter().map(|(name, it)| (name.0.clone(), it.clone().map(|it| it.0))));
         };
-        let usual = usual.map_err(|why| file.error(&["auth"], why))?;
-        let mut layers = vec![Self {
-            pattern: None,
-            key: "",
-            settings: None,
-            access: Some(usual.clone()),
-            destination: Some(backend.map_err(|why| file.error(&["backend"], why))?),
-            headers: &settings.headers,
-        }];
-        let mut seen: Vec<(RoutePattern, &str)> = Vec::new();
-        for key in &file.route_keys {
-            let error =
-                |keys: &[&str], why: &str| file.error(&[&["routes", key], keys].concat(), why);
-            let pattern = crate::pattern::parse(key).map_err(|why| error(&[], &why))?;
-            if let Some((_, other)) = seen.iter().find(|(it, _)| it.is_same(&pattern)) {
-                return Err(error(&[], &format!("{other} matches the same requests; use one key")));
-            }
-            let found = settings.routes.iter().find(|(it, _)| it.0 == pattern);
-            seen.push((pattern, key));
-            let Some((pattern, AnyForm(own))) = found else { continue };
-            let access = own.auth.as_ref().map(|auth| RouteAuth::new(auth, &usual));
-            let backend = own.backend.as_ref().map(|backend| Destination::new(&name, backend));
-            layers.push(Self {
-                pattern: Some(&pattern.0),
-                key,
-                settings: Some(own),
-                access: access.transpose().map_err(|why| error(&["auth"], why))?,
-                destination: backend.transpose().map_err(|why| error(&["backend"], why))?,
-                headers: &own.headers,
-            });
-        }
-        layers.sort_by_key(|layer| layer.pattern.map(RoutePattern::precedence));
-        Ok(layers)
-    }
-
-    /// Whether the layer's settings apply to a route.
-    pub(crate) fn covers(&self, route: &RoutePattern) -> bool {
-        self.pattern.is_none_or(|pattern| pattern.covers(route))
-    }
-
-    /// The layer whose `auth` a route gets, with that value.
-    pub(crate) fn deciding<'b>(
-        layers: &'b [Self],
-        route: &RoutePattern,
-    ) -> Option<(&'b Self, &'b RouteAuth)> {
-        let own = layers.iter().filter(|layer| layer.covers(route));
-        own.filter_map(|layer| Some((layer, layer.access.as_ref()?))).reduce(|before, next| {
-            let is_meant = next.0.pattern.is_none_or(|it| it.includes(route));
-            if is_meant || !next.1.admits_more_than(before.1) { next } else { before }
-        })
-    }
-
-    /// Whether the layers have a route validated, if they say so.
-    pub(crate) fn validates(layers: &[Self], route: &RoutePattern) -> Option<bool> {
-        let mut own = layers.iter().rev().filter(|layer| layer.covers(route));
-        own.find_map(|layer| Some(layer.settings?.validate.as_ref()?.0))
-    }
-}
-
-impl RouteAuth {
-    /// `usual` is what the API's other routes need.
-    fn new(auth: &Auth, usual: &Self) -> Result<Self, &'static str> {
-        let needs_key = auth.key == Some(Flag(true));
-        let Some(jwt) = &auth.jwt else {
-            let access = auth.key.as_ref().map(|_| Self { needs_key, ..Self::default() });
-            return access.ok_or("the mapping is empty; expected key, none or jwt");
-        };
-        let base = if jwt.issuer.is_some() { &Self::default() } else { usual };
-        let own_or = |own: BTreeSet<String>, base: &BTreeSet<String>| match own.is_empty() {
-            true => base.clone(),
-            false => own,
-        };
-        let audience = Several::of(&jwt.audience).iter().map(|it| it.0.clone()).collect();
-        let scopes = Several::of(&jwt.scopes).iter().map(|it| it.0.clone()).collect();
-        let access = Self {
-            needs_key,
-            issuer: jwt.issuer.as_ref().map(|it| it.0.clone()).or_else(|| base.issuer.clone()),
-            audience: own_or(audience, &base.audience),
-            scopes: own_or(scopes, &base.scopes),
-        };
-        if access.issuer.is_none() || access.audience.is_empty() {
-            Err(
-                "tokens need an issuer and an audience, as in {jwt: {issuer: URL, audience: NAME}}; \
-                 to require a key as well, add `key: true` beside jwt",
-            )
-        } else if access.scopes.len() > MAX_SCOPES {
-            Err("a route can have at most 10 scopes")
-        } else {
-            Ok(access)
-        }
-    }
-
-    /// Whether anyone may call the route.
-    pub(crate) fn is_open(&self) -> bool {
-        !self.needs_key && self.issuer.is_none()
-    }
-
-    /// Whether this may admit a caller that `other` rejects.
-    pub(crate) fn admits_more_than(&self, other: &Self) -> bool {
-        !self.callers().openings(&other.callers()).is_empty()
-    }
-
-    /// An authorization for which a file has no word counts as another issuer.
-    fn callers(&self) -> Callers {
-        let Self { needs_key, issuer, audience, scopes } = self;
-        let mut callers = Callers { needs_key: *needs_key, ..Callers::default() };
-        if let Some(url) = issuer {
-            let audiences = audience.iter().cloned().collect();
-            let issuer = JwtIssuer { url: url.clone(), audiences, ..JwtIssuer::default() };
-            callers.authorization = AuthorizationType::Jwt;
-            callers.authorizer.tokens.issuers.push(issuer);
-            callers.scopes.extend(scopes.iter().cloned());
-        }
-        callers
-    }
-
-    /// The value of `auth`.
-    pub(crate) fn describe(&self) -> String {
-        let token = self.issuer.as_ref().map(|issuer| {
-            let mut details = json!({"issuer": issuer, "audience": self.audience});
-            if !self.scopes.is_empty() {
-                details["scopes"] = json!(self.scopes);
-            }
-            if self.audience.is_empty() {
-                issuer.clone()
-            } else {
-                format!("jwt {}", words(&details))
-            }
-        });
-        match (self.needs_key, token) {
-            (false, None) => "none".to_owned(),
-            (true, None) => "key".to_owned(),
-            (false, Some(token)) => token,
-            (true, Some(token)) => format!("key and {token}"),
+        if let Some(headers) = self.headers {
+            add(request, &headers.request);
+            add(response, &headers.response);
         }
     }
 }
 
-impl RouteBehavior {
-    /// Combines the layers that cover a route. `base` is the document's base path, and `path`
-    /// follows it in the integration's URI.
-    pub(crate) fn new(
-        layers: &[RouteLayer<'_>],
-        pattern: &RoutePattern,
-        base: &str,
-        path: &str,
-    ) -> Self {
-        let access = RouteLayer::deciding(layers, pattern).map(|(_, access)| access.clone());
-        let mut route = Self { access: access.unwrap_or_default(), ..Self::default() };
-        for layer in layers.iter().filter(|layer| layer.covers(pattern)) {
-            if let Some(Destination { origin, path: own, .. }) = &layer.destination {
-                route.uri = format!("{origin}{}{path}", own.as_deref().unwrap_or(base));
-            }
-            add_mappings(&mut route.request, &layer.headers.request);
-            add_mappings(&mut route.response, &layer.headers.response);
+impl<'a> Layers<'a> {
+    pub(crate) fn new(all: &'a [RouteLayer<'a>]) -> Self {
+        let entries = all.iter().filter_map(|layer| Some((layer.pattern.as_ref()?, layer)));
+        Self { all, router: PatternRouter::new(Routing::GreedyLast, entries) }
+    }
+
+    /// The top level and the entries that match some of a route's requests, in their order.
+    pub(crate) fn overlapping(&self, route: &RoutePattern) -> Vec<&'a RouteLayer<'a>> {
+        let mut found = self.router.overlapping(route);
+        if route.verb == Verb::Head {
+            found.extend(self.router.overlapping(&as_seen(route, Verb::Get)));
         }
-        route
+        let mut found: Vec<_> = found.into_iter().map(|(_, it)| it).chain(&self.all[..1]).collect();
+        found.sort_by_key(|layer| layer.rank);
+        found.dedup_by_key(|layer| layer.rank);
+        found
     }
 
-    /// Reads the routes of a deployment.
-    pub(crate) fn of_parts(parts: &Parts) -> Routes {
-        let strings = |all: &Value| members(all).map(|(k, v)| (k.clone(), words(v))).collect();
-        let set = |list: &Value| items(list).iter().map(words).collect();
-        let routes = parts.iter().filter_map(|(name, it)| Some((name.strip_prefix("route ")?, it)));
-        let routes = routes.map(|(key, part)| {
-            let name = format!("authorizer {}", text(&part["authorizer"]));
-            let jwt = parts.get(&name).map_or(&Value::Null, |authorizer| &authorizer["jwt"]);
-            let issuer = match text(&part["authorization"]) {
-                "NONE" => None,
-                "JWT" => Some(text(&jwt["issuer"]).to_owned()),
-                "CUSTOM" => Some(name),
-                other => Some(other.to_owned()),
-            };
-            let access = RouteAuth {
-                needs_key: part["apiKeyRequired"] == true,
-                audience: if issuer.is_some() { set(&jwt["audience"]) } else { BTreeSet::new() },
-                scopes: set(&part["authorizationScopes"]),
-                issuer,
-            };
-            let integration = &part["integration"]["integration"];
-            let route = Self {
-                access,
-                uri: text(&integration["uri"]).to_owned(),
-                request: strings(&integration["requestParameters"]),
-                response: strings(&integration["responseParameters"][ANY_STATUS]),
-            };
-            (RoutePattern::of_key(key), route)
-        });
-        routes.collect()
+    /// The layers whose settings apply to a route, in their order.
+    pub(crate) fn covering(&self, route: &RoutePattern) -> Vec<&'a RouteLayer<'a>> {
+        self.overlapping(route).into_iter().filter(|layer| layer.covers(route)).collect()
     }
 
-    /// The route's guards, for a table.
-    pub(crate) fn guards(&self, pattern: &RoutePattern) -> RouteAccess {
-        RouteAccess::new(pattern.to_string(), self.access.callers(), &self.request)
+    /// A route's `auth`, and the layer from which it comes.
+    pub(crate) fn deciding(&self, route: &RoutePattern) -> (&'a RouteLayer<'a>, RouteAuth) {
+        let mut found = (&self.all[0], RouteAuth::default());
+        for layer in self.covering(route) {
+            let Some(auth) = layer.auth.clone() else { continue };
+            let is_meant =
+                layer.pattern.as_ref().is_none_or(|it| it.includes(&as_seen(route, it.verb)));
+            if layer.is_implied {
+                // Nobody has written this path, so it keeps the checks that it would have had.
+                let needs_key = auth.needs_key || found.1.needs_key;
+                found = (layer, RouteAuth { needs_key, token: auth.token.or(found.1.token) });
+            } else if is_meant || !auth.admits_more_than(&found.1) {
+                found = (layer, auth);
+            }
+        }
+        found
     }
 }
 
-/// The header that a mapping sets or removes, or else the mapping's key.
-pub(crate) fn header_of(key: &str) -> &str {
-    let name = key.strip_prefix("overwrite:header.").or_else(|| key.strip_prefix("remove:header."));
-    name.unwrap_or(key)
+fn rank(layers: &mut [RouteLayer<'_>]) {
+    layers.sort_by_cached_key(|layer| {
+        layer.pattern.as_ref().map(|it| (it.precedence(), it.verb == Verb::Head, !layer.is_implied))
+    });
+    layers.iter_mut().enumerate().for_each(|(rank, layer)| layer.rank = rank);
 }
 
-fn add_mappings(all: &mut Strings, headers: &BTreeMap<MappedHeader, Option<HeaderValue>>) {
-    for (MappedHeader(name), value) in headers {
-        all.retain(|key, _| header_of(key) != name);
-        match value {
-            Some(value) => all.insert(format!("overwrite:header.{name}"), value.0.clone()),
-            None => all.insert(format!("remove:header.{name}"), "''".to_owned()),
-        };
+/// A route as a layer for this method sees it.
+fn as_seen(route: &RoutePattern, verb: Verb) -> RoutePattern {
+    let is_included = (route.verb, verb) == (Verb::Head, Verb::Get);
+    RoutePattern { verb: if is_included { verb } else { route.verb }, path: route.path.clone() }
+}
+
+/// The paths below a pattern's path, or the path above them if the pattern has all of those.
+pub(crate) fn beside(pattern: &RoutePattern) -> RoutePattern {
+    let path = match pattern.path.rsplit_once('/') {
+        Some(("", _)) if pattern.is_greedy() => "/".to_owned(),
+        Some((parent, _)) if pattern.is_greedy() => parent.to_owned(),
+        _ => format!("{}/{{rest+}}", pattern.path.trim_end_matches('/')),
+    };
+    RoutePattern { verb: pattern.verb, path }
+}
+
+/// `usual` is what the API's other routes need.
+fn route_auth(auth: &Auth, usual: &RouteAuth) -> Result<RouteAuth, &'static str> {
+    let needs_key = auth.key == Some(Flag(true));
+    let Some(jwt) = &auth.jwt else {
+        let auth = auth.key.as_ref().map(|_| RouteAuth { needs_key, token: None });
+        return auth.ok_or("the mapping is empty; expected key, none or jwt");
+    };
+    let base = usual.token.as_ref().filter(|_| jwt.issuer.is_none());
+    let own_or = |own: BTreeSet<String>, base: Option<&BTreeSet<String>>| {
+        base.filter(|_| own.is_empty()).cloned().unwrap_or(own)
+    };
+    let audience = Several::of(&jwt.audience).iter().map(|it| it.0.clone()).collect();
+    let audience = own_or(audience, base.map(|it| &it.audience));
+    let scopes = Several::of(&jwt.scopes).iter().map(|it| it.0.clone()).collect();
+    let scopes = own_or(scopes, base.map(|it| &it.scopes));
+    let issuer = jwt.issuer.as_ref().map(|it| &it.0).or(base.map(|it| &it.issuer));
+    let Some(issuer) = issuer.filter(|_| !audience.is_empty()).cloned() else {
+        return Err("tokens need an issuer and an audience, as in {jwt: {issuer: URL, audience: \
+                    NAME}}; to require a key as well, add `key: true` beside jwt");
+    };
+    if scopes.len() > MAX_SCOPES {
+        return Err("a route can have at most 10 scopes");
     }
+    Ok(RouteAuth { needs_key, token: Some(TokenCheck { issuer, audience, scopes }) })
 }

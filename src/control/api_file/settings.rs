@@ -32,12 +32,12 @@ sections! {
         pub(crate) backend: Option<AnyForm<Backend>>,
         /// The Host that backends get: the public one, or their own.
         pub(crate) backend_host: Option<BackendHost>,
-        /// A secret that the gateway sends to backends in a header.
+        /// A secret that the gateway sends to this backend in a header.
         pub(crate) backend_credential: Option<AnyForm<Credential>>,
         /// The stage that serves the API. The default is live.
         pub(crate) stage: Option<StageName>,
-        /// The path of an OpenAPI 3 document, for routes, validation and reference pages.
-        pub(crate) openapi: Option<Line>,
+        /// The path or the text of an OpenAPI 3 document, for routes, validation and reference pages.
+        pub(crate) openapi: Option<String>,
         /// Whether requests are validated against the document. The default is true.
         pub(crate) validate: Option<Flag>,
         /// What callers need. The default is key if there are plans, and otherwise none.
@@ -47,7 +47,7 @@ sections! {
         /// The usage plans, by name.
         #[serde(default)]
         pub(crate) plans: BTreeMap<PlanName, AnyForm<Plan>>,
-        /// The web pages that may call the API.
+        /// The web pages that may call the API, or backend if the backend responds to browsers itself.
         pub(crate) cors: Option<AnyForm<CrossOrigin>>,
         /// The only addresses that may call the API.
         pub(crate) allow: Option<Several<Network>>,
@@ -105,6 +105,7 @@ sections! {
     }
 
     /// Where a secret is. Exactly one member is set.
+    #[derive(PartialEq)]
     pub struct Source {
         /// The variable of the environment that has the value.
         pub env: Option<String>,
@@ -176,7 +177,7 @@ sections! {
     pub(crate) struct Limits {
         /// The requests of one address.
         pub(crate) per_address: Option<AddressRate>,
-        /// The requests of all callers together, for each route.
+        /// The requests of all callers together, to all routes without their own rate.
         pub(crate) rate: Option<Rate>,
         /// The requests that can come at once. The default is the number in the rate.
         pub(crate) burst: Option<Count>,
@@ -219,6 +220,8 @@ sections! {
         pub(crate) cost: Option<AnyForm<RouteCost>>,
         /// The route's own service.
         pub(crate) backend: Option<AnyForm<Backend>>,
+        /// A secret that the gateway sends to the route's own service.
+        pub(crate) backend_credential: Option<AnyForm<Credential>>,
         /// Whether the route's requests are validated against the document.
         pub(crate) validate: Option<Flag>,
         /// Further headers to set or to remove.
@@ -308,10 +311,10 @@ sections! {
     #[derive(Copy, PartialEq)]
     pub(crate) enum KeySource { XApiKey, Bearer, Basic }
 
-    #[derive(Copy, Default, PartialEq, serde::Serialize)]
-    pub(crate) enum Protocol { #[default] Http1, Http2, Grpc }
+    #[derive(Copy)]
+    pub(crate) enum Protocol { Http1, Http2, Grpc }
 
-    #[derive(Copy, PartialEq, serde::Serialize)]
+    #[derive(Copy)]
     pub(crate) enum Sticky { Cookie, SourceIp }
 
     #[derive(Copy, PartialEq)]
@@ -345,7 +348,7 @@ forms! {
     Credential = "{env: VARIABLE} or {file: PATH}, because a secret does not belong in this file";
     Source = "a path, or {env: VARIABLE}", "file": String;
     Plan = "settings such as {quota: 1000/day, rate: 10/second}";
-    CrossOrigin = "a list of origins", "origins": Several<Origin>;
+    CrossOrigin = "a list of origins, or backend", "origins": Several<Origin>;
     Attacks = "block or count", "action": AttackAction;
     Limits = "settings such as {per-address: 300/minute}";
     Headers = "settings such as {request: {x-tenant: acme}}";
@@ -444,15 +447,22 @@ impl Portal {
     }
 }
 
+impl Credential {
+    pub(crate) fn source(&self) -> Source {
+        let [env, file] = [&self.env, &self.file].map(|it| it.clone().map(|it| it.0));
+        Source { env, file }
+    }
+
+    pub(crate) fn header(&self) -> &str {
+        self.header.as_ref().map_or("authorization", |it| &it.0)
+    }
+}
+
 impl Offer {
-    /// The offer as the admin API takes it.
-    pub fn to_json(&self) -> Value {
-        let text = |line: &Option<Line>| line.as_ref().map_or(String::new(), |it| it.0.clone());
-        let requires_approval = self.approval == Some(Flag(true)) || self.checkout.is_some();
-        json!({
-            "price": text(&self.price),
-            "requiresApproval": requires_approval,
-            "checkoutUrl": text(&self.checkout),
-        })
+    /// The price, the URL of the payment page, and whether a subscription waits for approval.
+    pub fn terms(&self) -> (Option<&str>, Option<&str>, bool) {
+        let [price, checkout] =
+            [&self.price, &self.checkout].map(|it| it.as_ref().map(|it| it.0.as_str()));
+        (price, checkout, self.approval == Some(Flag(true)) || checkout.is_some())
     }
 }

@@ -4,11 +4,14 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom;
+use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
-use crate::guards::StageGuards;
-use crate::route_differences::DeployedSettings;
-use crate::{ApiFile, FileError, Observed, Proposal, WantedApi, schema};
+use crate::{ApiFile, FileError, ServiceChange, SettingValues, WantedApi, schema, write_file};
+use turnpike_model::access::{ApiOpening, Opening, RouteOpening, RoutePattern};
+use turnpike_model::service::{Preflights, Service};
 
 const DOCUMENT: &str = r#"{"openapi": "3.0.3", "paths": {"/admin/{user}": {"get": {}}, "/files/{name}.txt": {"get": {}}}}"#;
 const START: &str = "name: shop\nbackend: http://localhost:8000\n";
@@ -16,16 +19,17 @@ const EVERYTHING: &str = include_str!("tests/everything.yaml");
 
 fn wanted(bytes: &[u8], label: Option<&str>) -> Result<WantedApi, FileError> {
     let file = ApiFile::parse(bytes)?.select(label)?;
-    let document = file.openapi().map(|_| DOCUMENT.as_bytes());
-    WantedApi::new(file, document)
+    WantedApi::new(file, Some(DOCUMENT))
 }
 
 fn with(settings: &str) -> WantedApi {
     wanted(format!("{START}{settings}").as_bytes(), None).expect(settings)
 }
 
-fn template(bytes: &[u8], label: Option<&str>) -> Value {
-    Proposal::new(&wanted(bytes, label).expect("a valid file"), &Observed::default()).template
+fn meaning(bytes: &[u8], label: Option<&str>) -> Value {
+    let api = wanted(bytes, label).expect("a valid file");
+    let plans = Vec::from_iter(api.plans.iter().map(|(name, plan)| (name, plan.settings())));
+    json!([api.service, api.stage, plans, api.log_format()])
 }
 
 #[test]
@@ -42,7 +46,7 @@ fn mistakes_are_errors_with_a_line() {
 }
 
 #[test]
-fn files_as_people_save_them_give_the_same_template() {
+fn files_as_people_save_them_give_the_same_service() {
     let utf_16 = format!("\u{feff}{}", EVERYTHING.replace('\n', "\r\n"));
     let tree = crate::yaml::read(EVERYTHING.as_bytes()).expect("YAML").0;
     for (name, bytes) in [
@@ -60,7 +64,7 @@ fn files_as_people_save_them_give_the_same_template() {
         ),
     ] {
         for label in [None, Some("production")] {
-            assert_eq!(template(&bytes, label), template(EVERYTHING.as_bytes(), label), "{name}");
+            assert_eq!(meaning(&bytes, label), meaning(EVERYTHING.as_bytes(), label), "{name}");
         }
     }
 }
@@ -89,7 +93,7 @@ fn spellings_of_a_setting_are_equal() {
         ),
         ("cache: off\nlimits: {body: off}".into(), String::new()),
     ] {
-        let [one, other] = [one, other].map(|it| template(format!("{START}{it}").as_bytes(), None));
+        let [one, other] = [one, other].map(|it| meaning(format!("{START}{it}").as_bytes(), None));
         assert_eq!(one, other);
     }
 }
@@ -98,11 +102,25 @@ fn spellings_of_a_setting_are_equal() {
 fn an_environment_merges_entries_and_replaces_other_settings() {
     let api = wanted(EVERYTHING.as_bytes(), Some("production")).expect("a valid file");
     assert_eq!(Vec::from_iter(api.plans.keys()), ["free"]);
-    assert!(api.plans["free"].rate.is_some() && api.plans["free"].quota == Some((5, "MONTH")));
-    assert_eq!((api.guards.allow, api.guards.per_address.len()), (None, 1));
-    let (_, admin) = api.routes.iter().find(|(it, _)| it.path == "/admin/{user}").expect("a route");
-    assert!(admin.access.scopes.contains("admin") && admin.uri.contains("shop-production-"));
-    assert_eq!(Vec::from_iter(admin.request.values()), ["yes", "live", "''"]);
+    let free = api.plans["free"].settings();
+    assert!(free["rate"] == "10/second" && free["quota"] == "5/month", "{free:?}");
+    assert!(api.service.firewall.allow.is_none() && api.service.firewall.per_address.len() == 1);
+    let admin = &api.service.routes[&RoutePattern::of_key("GET /admin/{user}")];
+    assert!(admin.auth.token.as_ref().is_some_and(|it| it.scopes.contains("admin")));
+    assert!(api.service.pool_of(&admin.backend).is_some());
+    assert_eq!(
+        json!(admin.request),
+        json!({"x-admin": "yes", "x-debug": null, "x-tenant": "live"})
+    );
+}
+
+#[test]
+fn all_routes_can_share_one_anchor() {
+    let others: String = (1..2000).map(|it| format!("  /r{it}: *a\n")).collect();
+    assert_eq!(
+        with(&format!("routes:\n  /r0: &a {{rate: 1/s}}\n{others}")).service.routes.len(),
+        2002
+    );
 }
 
 #[test]
@@ -113,13 +131,23 @@ fn a_route_is_open_only_if_the_file_says_so() {
         ("auth: key\nroutes: {'/a/{id+}': {auth: none}, /a/all: {}}", "ANY /a/all", false),
         ("routes: {'/a/{id}': {auth: key}, /a/all: {}}", "ANY /a/all", true),
         ("routes: {'POST /{all+}': {auth: key}, /a: {auth: none}}", "ANY /a", false),
+        ("routes: {/a: {auth: key}}", "ANY /a/{rest+}", true),
+        (
+            "routes: {'/{x}/b': {auth: key}, GET /a: {auth: {jwt: {issuer: 'https://a', audience: a}}}}",
+            "GET /a/b/{rest+}",
+            true,
+        ),
+        ("routes: {'/a/{rest+}': {auth: key}}", "ANY /a", true),
+        ("routes: {'/{rest+}': {auth: key}}", "ANY /", true),
+        ("routes: {/a: {auth: key}, '/a/{rest+}': {auth: none}}", "ANY /a/{rest+}", false),
+        ("routes: {/a: {auth: key}, /a/b: {rate: 1/s}}", "ANY /a/b", true),
         ("plans: {a: {}}\nenvironments: {b: {plans: {a: off}}}", "ANY /", true),
         ("plans: {a: {}}\nenvironments: {b: {plans: off}}", "ANY /", true),
     ] {
         let label = settings.contains("environments").then_some("b");
         let api = wanted(format!("{START}{settings}").as_bytes(), label).expect(settings);
-        let found = api.routes.iter().find(|(it, _)| it.to_string() == route);
-        assert_eq!(found.map(|(_, it)| it.access.needs_key), Some(needs_key), "{settings}");
+        let found = api.service.routes.get(&RoutePattern::of_key(route));
+        assert_eq!(found.map(|it| it.auth.needs_key), Some(needs_key), "{settings}");
     }
 }
 
@@ -131,7 +159,7 @@ fn a_check_finds_what_the_import_would_reject() {
         DOCUMENT.replacen(r#""get": {}"#, &format!(r#""put": {{"requestBody": {body}}}"#), 1);
     let errors = [DOCUMENT, &broken].map(|document| {
         let file = ApiFile::parse(EVERYTHING.replace("validate: off", "").as_bytes())?;
-        WantedApi::new(file.select(None)?, Some(document.as_bytes()))?.check_document()
+        WantedApi::new(file.select(None)?, Some(document)).map(drop)
     });
     assert!(
         errors[0].is_ok() && format!("{:?}", errors[1]).contains("model identifier"),
@@ -142,7 +170,7 @@ fn a_check_finds_what_the_import_would_reject() {
 #[test]
 fn a_setting_that_may_surprise_gets_a_warning() {
     for (settings, expected) in [
-        ("routes: {'/a/{rest+}': {auth: key}}", Some("/a itself stays less protected")),
+        ("routes: {'/a/{rest+}': {auth: key}}", None),
         ("routes: {'/a/{rest+}': {auth: key}, /a: {auth: none}}", None),
         ("auth: key\nroutes: {'/a/{rest+}': {auth: none}}", None),
         ("auth: none\nplans: {a: {}}", Some("no route requires a key")),
@@ -173,50 +201,147 @@ fn a_setting_that_may_surprise_gets_a_warning() {
 }
 
 #[test]
-fn a_deployment_is_weaker_if_it_serves_a_request_that_the_other_rejects() {
+fn only_an_opening_by_omission_needs_more_than_a_confirmation() {
     let jwt = |more: &str| format!("auth: {{jwt: {{issuer: 'https://id.example', {more}}}}}");
-    let (keyed, open) = ("auth: key\n".to_owned(), String::new());
-    for (weaker, stronger) in [
-        (open.clone(), keyed.clone()),
-        (open.clone(), "routes: {GET /a: {auth: key}}".into()),
-        (open.clone(), "openapi: a.json".into()),
-        (open, "headers: {request: {x-tenant: acme}}".into()),
-        (format!("{keyed}routes: {{'GET /{{x}}/b': {{auth: none}}}}"), keyed),
-        (jwt("audience: [a, b]"), jwt("audience: a")),
-        (jwt("audience: a"), jwt("audience: a, scopes: [s, t]")),
-        (jwt("audience: a, scopes: [s, t]"), jwt("audience: a, scopes: s")),
+    let secret = "backend-credential: {env: A}\n";
+    for (before, after, is_stated) in [
+        ("auth: key", "auth: none", true),
+        ("auth: key", "", false),
+        ("plans: {a: {}}", "", false),
+        ("auth: key", "auth: key\nroutes: {/a: {auth: none}}", true),
+        ("routes: {/a: {auth: key}}", "", false),
+        ("routes: {/a: {auth: key}}", "routes: {/a: off}", true),
+        ("routes: {/a: {auth: key}}", "routes: {/a: {auth: none}}", true),
+        ("allow: 10.0.0.1", "allow: 10.0.0.0/8", true),
+        ("allow: 10.0.0.1", "allow: off", true),
+        ("allow: 10.0.0.1", "", false),
+        ("deny: 10.0.0.1", "", false),
+        ("attacks: block", "attacks: count", true),
+        ("attacks: block", "", false),
+        ("limits: {rate: 1/s}", "limits: {rate: 9/s}", true),
+        ("limits: {rate: 1/s}", "", false),
+        ("limits: {per-address: 10/minute}", "", false),
+        ("headers: {request: {x-tenant: a}}", "", false),
+        ("auth: key", "auth: key\ncors: backend", true),
+        ("", secret, false),
+        ("", &format!("{secret}auth: none"), true),
+        (&jwt("audience: a"), &jwt("audience: [a, b]"), true),
+        (&jwt("audience: a, scopes: s"), &jwt("audience: a"), false),
     ] {
-        let [one, other] = [&weaker, &stronger].map(|it| DeployedSettings::of_file(&with(it)));
-        let found =
-            [one.is_weaker_than(&other), other.is_weaker_than(&one), one.is_weaker_than(&one)];
-        assert_eq!(found, [true, false, false], "{weaker} and {stronger}");
+        let change = ServiceChange::new(&with(after), Some(&with(before).service), false);
+        assert!(change.differences.iter().any(|it| it.opens_access), "{before} to {after}");
+        assert_eq!(
+            change.omissions.is_empty(),
+            is_stated,
+            "{before} to {after}: {:?}",
+            change.omissions
+        );
     }
 }
 
 #[test]
-fn kept_guards_are_never_looser_than_before() {
-    let all = [
-        "",
-        "allow: 10.0.0.0/8\ndeny: 10.0.0.1\nattacks: block",
-        "allow: [10.1.0.0/16, 192.0.2.1]\nlimits: {per-address: 10/minute, rate: 5/second}",
-        "allow: '::1'\nattacks: {action: block, except: SQLi_BODY}\nroutes: {/a: {rate: 9/second}}",
-        "deny: 10.0.0.2\nattacks: count\nlimits: {per-address: 20/5m, rate: 100/minute}",
-    ];
-    let all: Vec<StageGuards> = all.iter().map(|it| with(it).guards).collect();
-    let routes = ["ANY /a".to_owned()];
-    for (before, after) in
-        all.iter().flat_map(|before| all.iter().map(move |after| (before, after)))
-    {
-        let [usual, strict] = [false, true].map(|it| after.keeping(before, it, &routes));
-        let looser =
-            [usual.looser_than(before), strict.looser_than(before), strict.looser_than(after)];
-        assert_eq!(looser.concat(), [], "{} to {}", json!(before), json!(after));
-        assert!(
-            after.keeping(&strict, true, &routes) == strict,
-            "{} to {}",
-            json!(before),
-            json!(after)
+fn a_rollout_adds_protection_at_once_and_cannot_replace_one_kind_by_another() {
+    let jwt = "auth: {jwt: {issuer: 'https://id.example', audience: a}}";
+    let header = "\nheaders: {response: {x-version: '2'}}";
+    for (before, after, base) in [
+        ("", "auth: key", Some("auth: key")),
+        ("auth: key", "auth: none", Some("auth: key")),
+        ("allow: 10.0.0.0/8", "allow: [10.0.0.1, '::1']", Some("allow: 10.0.0.1")),
+        (
+            "limits: {rate: 9/s}",
+            "limits: {rate: 1/s}\nattacks: block",
+            Some("limits: {rate: 1/s}\nattacks: block"),
+        ),
+        ("auth: key", jwt, None),
+        ("allow: 10.0.0.1", "allow: 10.0.0.2", None),
+    ] {
+        let change = ServiceChange::new(
+            &with(&format!("{after}{header}")),
+            Some(&with(before).service),
+            true,
         );
+        assert_eq!(change.base_of_rollout, base.map(|it| with(it).service), "{before} to {after}");
+        assert_eq!(change.refusal.is_some(), base.is_none());
+    }
+}
+
+/// The service of a random file, unless the file has contradicting routes.
+fn generated(random: &mut StdRng) -> Option<Service> {
+    let paths = [
+        "/a",
+        "GET /a",
+        "/a/b",
+        "POST /a/{x}",
+        "/a/{rest+}",
+        "/{x}/b",
+        "GET /{rest+}",
+        "/b",
+        "HEAD /b",
+    ];
+    let own = [
+        "{auth: key}",
+        "{auth: none}",
+        "{auth: both}",
+        "{rate: 1/s}",
+        "{headers: {request: {x-a: b}}}",
+        "{backend: 'http://b'}",
+    ];
+    let mut text = format!("{START}auth: {}\nroutes:\n", ["none", "key"].choose(random)?);
+    let count = random.random_range(1..4);
+    for path in paths.sample(random, count) {
+        let both = "{key: true, jwt: {issuer: 'https://id.example', audience: a}}";
+        text += &format!("  {path}: {}\n", own.choose(random)?.replace("both", both));
+    }
+    let more = [
+        "allow: 10.0.0.0/8",
+        "allow: 10.0.0.1",
+        "deny: '::1'",
+        "attacks: block",
+        "limits: {rate: 5/s}",
+        "cors: backend",
+        "cors: 'https://a'",
+        "",
+    ];
+    text += more.choose(random)?;
+    wanted(text.as_bytes(), None).ok().map(|it| it.service)
+}
+
+#[test]
+fn no_side_of_a_rollout_admits_a_request_that_the_other_rejects() {
+    let (mut random, mut compared) = (StdRng::seed_from_u64(1), 0);
+    for _ in 0..600 {
+        let Some((own, other)) = generated(&mut random).zip(generated(&mut random)) else {
+            continue;
+        };
+        let Ok(restricted) = own.restricted_by(&other, random.random()) else { continue };
+        for side in [&own, &other] {
+            let mut openings = restricted.access().openings(&side.access());
+            // A route that only one side has is served with that side's settings. Nobody knows what
+            // a backend's own CORS allows.
+            let has_own_cors = [&own, &other].iter().any(|it| it.cors == Preflights::Backend);
+            openings.retain(|it| match it {
+                Opening::NewRoute(_) | Opening::Route { what: RouteOpening::Rate(_), .. } => false,
+                Opening::Api(ApiOpening::Cors(_) | ApiOpening::Preflights) => !has_own_cors,
+                _ => true,
+            });
+            assert_eq!(openings, [], "{} by {}", json!(own), json!(other));
+        }
+        compared += 1;
+    }
+    assert!(compared > 300, "{compared}");
+}
+
+#[test]
+fn an_exported_file_describes_the_same_service() {
+    let mut random = StdRng::seed_from_u64(2);
+    let examples = [None, Some("production")]
+        .map(|it| wanted(EVERYTHING.as_bytes(), it).ok().map(|it| it.service));
+    for service in examples.into_iter().chain((0..300).map(|_| generated(&mut random))).flatten() {
+        let name = if service.pools.is_empty() { "shop" } else { "shop-production" };
+        let text = write_file(name, &service, &SettingValues::new());
+        let read =
+            wanted(text.as_bytes(), None).unwrap_or_else(|error| panic!("{text}gives: {error}"));
+        assert_eq!(ServiceChange::new(&read, Some(&service), false).differences, [], "{text}");
     }
 }
 

@@ -20,6 +20,8 @@ use turnpike_model::spelling::likely;
 use turnpike_model::text::is_alphanumeric_or;
 use turnpike_model::transparent::MAX_REQUEST_MIB;
 
+/// The value of `cors` that leaves preflight requests to the backend.
+pub(crate) const TO_BACKEND: &str = "backend";
 /// Maximum length of the name of an API, an environment or a plan.
 const MAX_NAME: usize = 40;
 /// The periods over which a web ACL can count an address's requests, in seconds.
@@ -92,7 +94,7 @@ values! {
     /// An address or a CIDR block.
     Network(IpNet) = network, {"type": "string", "examples": ["192.0.2.0/24"]};
     /// The origin of a web page.
-    Origin(String) = origin, {"type": "string", "examples": ["https://app.example.com"]};
+    Origin(String) = origin, {"type": "string", "examples": ["https://app.example.com", "backend"]};
     /// An HTTP method.
     Method(String) = method, {"type": "string", "examples": ["GET", "POST"]};
     /// The URL of a backend, and whether it was written with a path.
@@ -122,10 +124,6 @@ fn scalar(value: Value) -> Result<String, String> {
         Value::String(text) if text.trim().is_empty() => Err("the value is empty".into()),
         Value::String(text) if text.trim_end().contains(char::is_control) => {
             Err("expected one line without control characters".into())
-        }
-        // A stack would replace this syntax with a parameter or a secret.
-        Value::String(text) if text.contains("{{resolve:") => {
-            Err("expected text without {{resolve:".into())
         }
         Value::String(text) if text.starts_with(['“', '”', '‘', '’', '„']) => {
             Err("the value starts with a typographic quote; use \" or '".into())
@@ -257,6 +255,9 @@ fn network(text: &str) -> Result<IpNet, String> {
 }
 
 fn origin(text: &str) -> Result<String, String> {
+    if text == TO_BACKEND {
+        return Ok(text.to_owned());
+    }
     turnpike_import::origin(text).map_err(str::to_owned)
 }
 

@@ -1,139 +1,141 @@
-//! The API that a file describes, with the checks that need more than one setting.
+//! The service that a file describes, with the checks that need more than one setting.
 
-use std::collections::BTreeMap;
-
-use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::costs::FileCosts;
-use crate::document::ApiDocument;
-use crate::file::Environment;
+use crate::document::{ApiDocument, PublishedRoute};
+use crate::file::{Environment, MAX_PLANS};
 use crate::forms::Several;
-use crate::guards::{AttackRules, StageGuards, TokenRate, attack_rules};
+use crate::options::{self, LOG_FORMAT, PlanLimits, log_format_with_units, token_rate};
 use crate::pattern::RoutePattern;
-use crate::pools::{FilePool, digest};
-use crate::routes::{RouteBehavior, RouteLayer, Routes};
-use crate::settings::{AttackAction, KeySource, Portal, Source};
-use crate::tags::{self, PlanLimits};
-use crate::values::{Count, Flag, Network, Rate, suggestion};
+use crate::published;
+use crate::routes::{Layers, RouteLayer};
+use crate::settings::{KeySource, Portal, Source};
+use crate::values::{Flag, RouteKey, suggestion};
 use crate::warnings;
 use crate::yaml::FileError;
-use turnpike_apigateway::openapi::extensions::CORS;
-use turnpike_apigateway::openapi::problems_of_http_api;
-use turnpike_model::rest::Strings;
-use turnpike_model::spelling::likely;
+use turnpike_model::access::{PatternRouter, Routing};
+use turnpike_model::annotations::Annotations;
+use turnpike_model::http::ServiceStage;
+use turnpike_model::service::{RouteAuth, RouteRate, Service, ServiceRoute};
+use turnpike_model::transparent::is_credential_header;
 
-/// Maximum number of routes of an HTTP API.
-const MAX_ROUTES: usize = 300;
-/// Maximum number of plans. Each is an output of the stack.
-const MAX_PLANS: usize = 50;
+/// Maximum size of an OpenAPI document, in bytes.
+pub const MAX_DOCUMENT: usize = 4 << 20;
 /// The plan of an API whose file requires keys, and has no plans.
-const DEFAULT_PLAN: &str = "default";
+pub const DEFAULT_PLAN: &str = "default";
+/// Maximum number of pools.
+const MAX_POOLS: usize = 200;
+/// Maximum number of routes of a service in a portal, which has a page for each.
+const MAX_PAGES: usize = 1000;
 
-/// A certificate and its chain, in PEM.
-pub struct CertificateChain {
-    /// The server's certificate.
-    pub certificate: String,
-    /// The certificates of its issuers; empty if it is self-signed.
-    pub chain: String,
-}
-
-/// An API as its file describes it.
+/// A service as its file describes it.
 pub struct WantedApi {
-    pub(crate) file: Environment,
-    pub(crate) routes: Routes,
-    /// What the top-level settings give the route `ANY /`.
-    pub(crate) usual: RouteBehavior,
-    /// The document to import.
-    pub(crate) document: Value,
-    pub(crate) api_tags: Strings,
-    pub(crate) stage_tags: Strings,
-    /// Identifies all that a deployment contains.
-    pub(crate) digest: String,
-    pub(crate) pools: Vec<FilePool>,
-    pub(crate) guards: StageGuards,
-    pub(crate) plans: BTreeMap<String, PlanLimits>,
-    /// The domain name's certificate, which the caller reads from [`Environment::certificate`].
-    pub certificate: Option<CertificateChain>,
+    /// The file's settings.
+    pub file: Environment,
+    /// The service, without the addresses of its issuers' keys.
+    pub service: Service,
+    /// The document's details for reference pages.
+    pub annotations: Option<Annotations>,
+    /// The settings of the stage, without the firewall's ARN.
+    pub stage: ServiceStage,
+    /// The plans, by name.
+    pub plans: BTreeMap<String, PlanLimits>,
+    /// The origins that get each of [`Environment::credentials`], by its route's key.
+    pub credential_origins: BTreeMap<String, BTreeSet<String>>,
     /// The settings that are valid, but may not do what their author expects.
     pub warnings: Vec<String>,
     /// The repairs that the OpenAPI document needed.
     pub repairs: Vec<String>,
 }
 
+/// Where a file's OpenAPI document is.
+pub enum DocumentSource<'a> {
+    /// In the file at this path.
+    Path(&'a str),
+    /// In the API file itself.
+    Text(&'a str),
+}
+
+/// One `backend-credential` of a file.
+pub struct CredentialUse<'a> {
+    /// The key of its route; empty at the top level.
+    pub route: &'a str,
+    /// Where its value is.
+    pub source: Source,
+    /// The name of its header.
+    pub header: &'a str,
+}
+
+impl CredentialUse<'_> {
+    /// The keys that lead to the setting.
+    pub fn keys(&self) -> Vec<&str> {
+        let start = if self.route.is_empty() { &[][..] } else { &["routes", self.route] };
+        [start, &["backend-credential"]].concat()
+    }
+}
+
 impl WantedApi {
-    /// `document` is the content of [`Environment::openapi`].
-    pub fn new(file: Environment, document: Option<&[u8]>) -> Result<Self, FileError> {
+    /// `document` is the content of the file that [`Environment::openapi`] names.
+    pub fn new(file: Environment, document: Option<&str>) -> Result<Self, FileError> {
         check(&file)?;
-        let (name, settings) = (file.name(), &file.settings);
-        let layers = RouteLayer::all(&file)?;
-        let by_default = settings.validate != Some(Flag(false));
-        let of_some = settings.routes.values().any(|route| route.validate == Some(Flag(true)));
-        let validates = document.is_some() && (by_default || of_some);
-        let chosen =
-            |route: &RoutePattern| RouteLayer::validates(&layers, route).unwrap_or(by_default);
-        let read =
-            document.map(|bytes| ApiDocument::read(bytes, &name, validates.then_some(chosen)));
-        let read = read.transpose().map_err(|why| file.error(&["openapi"], why))?;
-        let mut document = read.unwrap_or_else(|| ApiDocument::empty(&name));
-        let (mut routes, mut guards) = (Routes::new(), guards(&file)?);
-        for (pattern, base, path) in published(&file, &document, &layers)? {
-            check_access(&file, &layers, &pattern)?;
-            let own = layers.iter().filter(|layer| layer.covers(&pattern));
-            for layer in own.filter_map(|it| Some((it.key, it.settings?))) {
-                let rate = token_rate(&file, &["routes", layer.0], &layer.1.rate, &layer.1.burst)?;
-                guards.route_rates.extend(rate.map(|rate| (pattern.to_string(), rate)));
+        let all = RouteLayer::all(&file)?;
+        let layers = Layers::new(&all);
+        let document = read_document(&file, document, &layers)?;
+        let operations = document.operations.iter().map(|it| (&it.pattern, &()));
+        let documented = PatternRouter::new(Routing::GreedyLast, operations);
+        let (mut service, mut costs) =
+            (options::of_service(&file)?, FileCosts::new(&file, &layers)?);
+        for published in published::routes(&file, (&document, &documented), &layers, &service.cors)?
+        {
+            let pattern = published.pattern.clone();
+            let mut route = route(&file, &layers, published)?;
+            if route.auth.needs_key {
+                route.cost = costs.of(&pattern)?;
             }
-            let route = RouteBehavior::new(&layers, &pattern, &base, &path);
-            routes.insert(pattern, route);
+            service.routes.insert(pattern, route);
         }
-        let plans = plans(&file, routes.values().any(|route| route.access.needs_key))?;
-        let costs = FileCosts::new(&file, &layers)?;
-        let mut warnings = warnings::all(&file, &document, &routes, &layers);
-        warnings.extend(costs.warnings(&routes, &plans));
-        let mut pools: Vec<_> =
-            layers.iter().filter_map(|it| it.destination.clone()?.pool).collect();
-        pools.sort_by(|one, other| one.name.cmp(&other.name));
-        pools.dedup();
-        let (base, repairs) = (document.base().to_owned(), std::mem::take(&mut document.repairs));
-        let mut document = document.with_routes(&routes);
-        if let Some(cors) = tags::cors(&file)? {
-            document[CORS] = cors;
+        // An entry of `routes` and the document may name a route's variables differently.
+        let keys: BTreeMap<_, _> =
+            service.routes.keys().map(|it| (it.shape(), it.to_string())).collect();
+        for rate in service.routes.values_mut().filter_map(|it| it.rate.as_mut()) {
+            if let Some(key) = keys.get(&RoutePattern::of_key(&rate.bucket).shape()) {
+                rate.bucket.clone_from(key);
+            }
         }
-        let mut api_tags = tags::of_api(&file, validates)?;
-        api_tags.extend(costs.tags(&routes)?);
-        Ok(Self {
-            digest: digest(&json!([document, api_tags]), 32),
-            stage_tags: tags::of_stage(&file)?,
-            plans,
-            usual: RouteBehavior::new(&layers[..1], &RoutePattern::of_key("ANY /"), &base, "/"),
-            certificate: None,
-            file,
-            routes,
-            document,
-            api_tags,
-            pools,
-            guards,
-            repairs,
-            warnings,
-        })
-    }
-
-    /// Finds the faults of the document that an apply would leave to the cluster.
-    pub fn check_document(&self) -> Result<(), FileError> {
-        match problems_of_http_api(&self.document.to_string(), &self.api_tags) {
-            problems if problems.is_empty() => Ok(()),
-            problems => Err(self.file.error(&["openapi"], problems.join("; "))),
+        let pools = all.iter().filter_map(|it| it.destination.as_ref()?.pool.clone());
+        service.pools = pools.map(|pool| (pool.name.clone(), pool)).collect();
+        if service.pools.len() > MAX_POOLS {
+            return Err(
+                file.error(&["routes"], format!("a service can have at most {MAX_POOLS} pools"))
+            );
+        } else if file.portal().is_some() && service.routes.len() > MAX_PAGES {
+            return Err(file.error(
+                &["portal"],
+                format!("a portal can show at most {MAX_PAGES} routes of a service"),
+            ));
         }
-    }
-
-    /// The file's settings.
-    pub fn file(&self) -> &Environment {
-        &self.file
+        let plans = plans(&file, service.routes.values().any(|route| route.auth.needs_key))?;
+        let mut warnings = warnings::all(&file, (&document, &documented), &service, &layers);
+        warnings.extend(costs.warnings(&plans));
+        let (credential_origins, stage) =
+            (credential_origins(&file, &all)?, options::of_stage(&file)?);
+        let ApiDocument { stored, annotations, repairs, .. } = document;
+        service.document = stored;
+        Ok(Self { file, service, annotations, stage, plans, credential_origins, warnings, repairs })
     }
 
     /// Whether anyone may call every route.
     pub fn is_open(&self) -> bool {
-        self.guards.allow.is_none() && self.routes.values().all(|route| route.access.is_open())
+        self.service.firewall.allow.is_none()
+            && self.service.routes.values().all(|route| route.auth.is_open())
+    }
+
+    /// The format of the access log, if there is one.
+    pub fn log_format(&self) -> Option<String> {
+        let has_units = self.plans.values().any(PlanLimits::counts_units);
+        let default = if has_units { log_format_with_units() } else { LOG_FORMAT.to_owned() };
+        Some(self.file.settings.logs.as_ref()?.format.as_ref().map_or(default, |it| it.0.clone()))
     }
 }
 
@@ -143,9 +145,14 @@ impl Environment {
         self.settings.stage.as_ref().map_or("live", |it| &it.0)
     }
 
-    /// The path of the OpenAPI document.
-    pub fn openapi(&self) -> Option<&str> {
-        self.settings.openapi.as_ref().map(|it| it.0.as_str())
+    /// The OpenAPI document.
+    pub fn openapi(&self) -> Option<DocumentSource<'_>> {
+        let value = self.settings.openapi.as_ref()?.trim();
+        Some(if value.contains('\n') {
+            DocumentSource::Text(value)
+        } else {
+            DocumentSource::Path(value)
+        })
     }
 
     /// The domain name.
@@ -165,21 +172,25 @@ impl Environment {
         domain.certificate.as_deref().zip(domain.key.as_deref())
     }
 
-    /// Where the backend's credential is, and the name of its header.
-    pub fn credential(&self) -> Option<(Source, &str)> {
-        let credential = self.settings.backend_credential.as_ref()?;
-        let [env, file] = [&credential.env, &credential.file].map(|it| it.clone().map(|it| it.0));
-        Some((Source { env, file }, tags::credential_header(credential)))
+    /// The credentials for backends.
+    pub fn credentials(&self) -> Vec<CredentialUse<'_>> {
+        let of_routes = self.route_keys.iter().filter_map(|key| {
+            let own = self.settings.routes.get(&RouteKey(crate::pattern::parse(key).ok()?))?;
+            Some((key.as_str(), own.backend_credential.as_ref()?))
+        });
+        let all = self.settings.backend_credential.iter().map(|it| ("", it)).chain(of_routes);
+        all.map(|(route, it)| CredentialUse { route, source: it.source(), header: it.header() })
+            .collect()
+    }
+
+    /// Whether the file itself has a plan with this name.
+    pub fn names_plan(&self, name: &str) -> bool {
+        self.settings.plans.keys().any(|it| it.0 == name)
     }
 
     /// The portal that shows the API.
     pub fn portal(&self) -> Option<&Portal> {
         self.settings.portal.as_deref()
-    }
-
-    /// Whether changes go through a rollout.
-    pub fn has_rollout(&self) -> bool {
-        self.settings.rollout.is_some()
     }
 }
 
@@ -194,8 +205,12 @@ fn check(file: &Environment) -> Result<(), FileError> {
     if settings.plans.len() > MAX_PLANS {
         return Err(file.error(&["plans"], format!("an API can have at most {MAX_PLANS} plans")));
     }
-    if let Some((source, _)) = file.credential() {
-        source.check().map_err(|why| file.error(&["backend-credential"], why))?;
+    for credential in file.credentials() {
+        credential.source.check().map_err(|why| file.error(&credential.keys(), why))?;
+        if !is_credential_header(credential.header) {
+            let keys = [&credential.keys()[..], &["header"]].concat();
+            return Err(file.error(&keys, "expected an end-to-end header, such as x-token"));
+        }
     }
     let Some(domain) = &settings.domain else { return Ok(()) };
     let problem = match file.certificate() {
@@ -210,117 +225,107 @@ fn check(file: &Environment) -> Result<(), FileError> {
     Err(file.error(&["domain"], problem))
 }
 
-/// Rejects a route that no caller could use, or that would take requests past another route's `auth`.
-fn check_access(
+fn read_document(
     file: &Environment,
-    layers: &[RouteLayer<'_>],
+    given: Option<&str>,
+    layers: &Layers<'_>,
+) -> Result<ApiDocument, FileError> {
+    let error = |why: String| file.error(&["openapi"], why);
+    let text = match file.openapi() {
+        None => return Ok(ApiDocument::default()),
+        Some(DocumentSource::Text(text)) => text,
+        Some(DocumentSource::Path(_)) => {
+            given.ok_or_else(|| error("the document is missing".into()))?
+        }
+    };
+    let by_default = file.settings.validate != Some(Flag(false));
+    let of_some = file.settings.routes.values().any(|route| route.validate == Some(Flag(true)));
+    let chosen = |route: &RoutePattern| {
+        let own =
+            layers.covering(route).into_iter().rev().find_map(|it| it.settings?.validate.as_ref());
+        own.map_or(by_default, |it| it.0)
+    };
+    ApiDocument::read(text.as_bytes(), &file.name(), (by_default || of_some).then_some(chosen))
+        .map_err(error)
+}
+
+/// Combines the layers that cover a route.
+fn route(
+    file: &Environment,
+    layers: &Layers<'_>,
+    published: PublishedRoute,
+) -> Result<ServiceRoute, FileError> {
+    let PublishedRoute { pattern, base, has_trailing_slash, documentation } = published;
+    let auth = checked_auth(file, layers, &pattern)?;
+    let mut route =
+        ServiceRoute { auth, has_trailing_slash, documentation, ..ServiceRoute::default() };
+    let top = &layers.all[0];
+    for layer in layers.covering(&pattern) {
+        if let Some(backend) = &layer.destination {
+            route.backend = format!("{}{}", backend.origin, backend.path.as_ref().unwrap_or(&base));
+            // The top level's credential goes only to the top level's servers.
+            let is_theirs = || {
+                top.destination.as_ref().is_some_and(|it| {
+                    it.origin == backend.origin || backend.origins().is_subset(&it.origins())
+                })
+            };
+            let credential = layer.credential.or(top.credential.filter(|_| is_theirs()));
+            route.credential_header = credential.map(|it| it.header().to_owned());
+        }
+        layer.add_headers(&mut route.request, &mut route.response);
+        if let Some((own, pattern)) = layer.settings.zip(layer.pattern.as_ref()) {
+            let limit = token_rate(file, &["routes", layer.key], &own.rate, &own.burst)?;
+            route.rate =
+                limit.map(|limit| RouteRate { bucket: pattern.to_string(), limit }).or(route.rate);
+        }
+    }
+    Ok(route)
+}
+
+/// Rejects a route that no caller could use, or that would take requests past another route's `auth`.
+fn checked_auth(
+    file: &Environment,
+    layers: &Layers<'_>,
     route: &RoutePattern,
-) -> Result<(), FileError> {
-    let Some((deciding, access)) = RouteLayer::deciding(layers, route) else { return Ok(()) };
+) -> Result<RouteAuth, FileError> {
+    let (deciding, auth) = layers.deciding(route);
     let sources = Several::of(&file.settings.key_sources);
     let lacks_header = !sources.is_empty() && !sources.contains(&KeySource::XApiKey);
-    if access.needs_key && access.issuer.is_some() && lacks_header {
+    if auth.needs_key && auth.token.is_some() && lacks_header {
         let problem = "add x-api-key, because a token takes the Authorization header";
         return Err(file.error(&["key-sources"], problem));
     }
-    let mut stricter = layers
-        .iter()
-        .filter(|it| it.access.as_ref().is_some_and(|own| access.admits_more_than(own)));
-    match stricter.find(|it| it.loses_requests_to(route, deciding.pattern)) {
-        Some(layer) => {
-            let problem = format!(
-                "the route {route} takes some of these requests without this auth; give it its own auth"
-            );
-            Err(file.error(&["routes", layer.key], problem))
-        }
-        None => Ok(()),
-    }
+    let is_stricter =
+        |it: &&RouteLayer<'_>| it.auth.as_ref().is_some_and(|own| auth.admits_more_than(own));
+    let mut stricter = layers.overlapping(route).into_iter().filter(is_stricter);
+    let Some(layer) = stricter.find(|it| it.loses_requests_to(route, deciding.pattern.as_ref()))
+    else {
+        return Ok(auth);
+    };
+    let problem = format!(
+        "the route {route} takes some of these requests without this auth; give it its own auth"
+    );
+    Err(file.error(&["routes", layer.key], problem))
 }
 
-/// The API's routes, each with the two parts of its backend's path.
-fn published(
+/// A credential is stored for its servers, so they cannot have two in one header.
+fn credential_origins(
     file: &Environment,
-    document: &ApiDocument,
     layers: &[RouteLayer<'_>],
-) -> Result<Vec<(RoutePattern, String, String)>, FileError> {
-    let documented = document.operations.iter();
-    let mut all: Vec<_> =
-        documented.map(|it| (it.pattern.clone(), it.base.clone(), it.path.clone())).collect();
-    let whole = ["ANY /", "ANY /{proxy+}"].map(RoutePattern::of_key);
-    let whole = if all.is_empty() { &whole[..] } else { &[] };
-    for pattern in whole.iter().chain(layers.iter().filter_map(|layer| layer.pattern)) {
-        if !all.iter().any(|(known, ..)| known.is_same(pattern)) {
-            // With this slash, the route also takes its path with a trailing slash, as it was sent.
-            let slash = if pattern.path.ends_with("+}") || pattern.path == "/" { "" } else { "/" };
-            all.push((pattern.clone(), document.base().to_owned(), pattern.backend_path() + slash));
+) -> Result<BTreeMap<String, BTreeSet<String>>, FileError> {
+    let (mut all, mut sources) = (BTreeMap::new(), BTreeMap::new());
+    for layer in layers {
+        let Some((credential, backend)) = layer.credential.zip(layer.destination.as_ref()) else {
+            continue;
+        };
+        let known = sources.insert((backend.origins(), credential.header()), credential.source());
+        if known.is_some_and(|it| it != credential.source()) {
+            let problem = "this backend already gets another credential in this header";
+            return Err(file.error(&["routes", layer.key, "backend-credential"], problem));
         }
-    }
-    for layer in layers.iter().filter(|layer| layer.destination.is_none()) {
-        if let Some(meant) = layer.pattern.and_then(|pattern| near_miss(pattern, document)) {
-            let advice = "to add a route with this similar path, give it a backend";
-            let problem = format!("the document has no such route; did you mean {meant}? {advice}");
-            return Err(file.error(&["routes", layer.key], problem));
-        }
-    }
-    if all.len() > MAX_ROUTES {
-        let problem = format!("the API has {} routes, but the limit is {MAX_ROUTES}", all.len());
-        return Err(
-            file.error(&[if file.openapi().is_some() { "openapi" } else { "routes" }], problem)
-        );
+        all.insert(layer.key.to_owned(), backend.origins());
     }
     Ok(all)
-}
-
-/// The documented route that a pattern resembles, if the pattern covers none. A misspelled path would
-/// leave that route without its settings.
-fn near_miss<'a>(pattern: &RoutePattern, document: &'a ApiDocument) -> Option<&'a RoutePattern> {
-    let plain = |it: &RoutePattern| {
-        let parts =
-            it.path.split('/').map(|part| if part.starts_with('{') { "{any}" } else { part });
-        parts.collect::<Vec<_>>().join("/")
-    };
-    let documented = document.operations.iter().map(|it| &it.pattern);
-    if documented.clone().any(|it| pattern.covers(it)) {
-        return None;
-    }
-    let paths: BTreeMap<_, _> =
-        documented.filter(|it| it.shares_method(pattern)).map(|it| (plain(it), it)).collect();
-    paths.get(likely(&plain(pattern), paths.keys().map(String::as_str))?).copied()
-}
-
-fn token_rate(
-    file: &Environment,
-    keys: &[&str],
-    rate: &Option<Rate>,
-    burst: &Option<Count>,
-) -> Result<Option<TokenRate>, FileError> {
-    if rate.is_none() && burst.is_some() {
-        return Err(file.error(&[keys, &["burst"]].concat(), "a burst needs a rate"));
-    }
-    let burst = burst.as_ref().map(|it| it.0);
-    Ok(rate.as_ref().map(|Rate(rate)| TokenRate { rate: *rate, burst: burst.unwrap_or(rate.0) }))
-}
-
-fn guards(file: &Environment) -> Result<StageGuards, FileError> {
-    let (settings, limits) = (&file.settings, &file.settings.limits);
-    let blocks = |list: &[Network]| list.iter().map(|it| it.0.to_string()).collect();
-    let attacks = settings.attacks.as_ref().map(|attacks| AttackRules {
-        blocks: attacks.action == AttackAction::Block,
-        except: Several::of(&attacks.except).iter().map(|it| it.0.clone()).collect(),
-    });
-    let mut exempt = attacks.iter().flat_map(|it| &it.except);
-    if let Some(name) = exempt.find(|name| attack_rules().all(|known| known != *name)) {
-        let problem = format!("unknown rule {name}; {}", suggestion(name, attack_rules()));
-        return Err(file.error(&["attacks", "except"], problem));
-    }
-    Ok(StageGuards {
-        allow: settings.allow.as_ref().map(|list| blocks(&list.items)),
-        deny: blocks(Several::of(&settings.deny)),
-        per_address: limits.per_address.iter().map(|it| it.0).collect(),
-        attacks,
-        rate: token_rate(file, &["limits"], &limits.rate, &limits.burst)?,
-        route_rates: BTreeMap::new(),
-    })
 }
 
 fn plans(file: &Environment, has_keys: bool) -> Result<BTreeMap<String, PlanLimits>, FileError> {

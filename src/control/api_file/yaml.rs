@@ -1,7 +1,8 @@
 //! Reads YAML into a tree of strings, and remembers the line of each key and item.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::fmt;
+use std::sync::Arc;
 
 use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_json::{Map, Value};
@@ -24,36 +25,48 @@ pub(crate) type Path = Vec<String>;
 #[error("{0}")]
 pub struct FileError(pub(crate) String);
 
-/// How a file is written.
+/// How a value is written, with the values in it.
 #[derive(Clone, Default)]
 pub(crate) struct Lines {
-    /// The line of each key and item, counted from 1.
-    numbers: HashMap<Path, u64>,
-    /// The nulls that are spelled out.
-    nulls: HashSet<Path>,
+    /// The line of its key or item, counted from 1.
+    number: u64,
+    /// Whether it is a null that is spelled out.
+    is_null: bool,
+    below: Arc<HashMap<String, Self>>,
 }
 
 impl Lines {
+    /// The values on a path, as far as the file has them.
+    fn along<'a>(&'a self, path: &'a [String]) -> impl Iterator<Item = &'a Self> {
+        path.iter().scan(self, |at, key| {
+            *at = at.below.get(key)?;
+            Some(*at)
+        })
+    }
+
     /// Whether the file has a value at a path.
     pub(crate) fn has(&self, path: &[String]) -> bool {
-        self.numbers.contains_key(path)
+        self.along(path).count() == path.len()
     }
 
     /// Whether the value at a path is written as `null` or `~`, instead of being left out.
     pub(crate) fn spells_null(&self, path: &[String]) -> bool {
-        self.nulls.contains(path)
+        self.has(path) && self.along(path).last().is_some_and(|it| it.is_null)
     }
 
     /// An error about the value at a path. It names the line of the closest key that the file has.
     pub(crate) fn error(&self, path: &[String], problem: impl fmt::Display) -> FileError {
-        let line = (1..=path.len()).rev().find_map(|end| self.numbers.get(&path[..end]));
-        let keys = path.iter().filter(|key| key.parse::<usize>().is_err());
-        let name = keys.map(|key| format!("{key:.100}")).collect::<Vec<_>>().join(".");
-        FileError(match line {
-            Some(line) => format!("line {line}: {name}: {problem}"),
-            None => problem.to_string(),
-        })
+        error(self.along(path).last().map(|it| it.number), path, problem)
     }
+}
+
+fn error(line: Option<u64>, path: &[String], problem: impl fmt::Display) -> FileError {
+    let keys = path.iter().filter(|key| key.parse::<usize>().is_err());
+    let name = keys.map(|key| format!("{key:.100}")).collect::<Vec<_>>().join(".");
+    FileError(match line {
+        Some(line) => format!("line {line}: {name}: {problem}"),
+        None => problem.to_string(),
+    })
 }
 
 /// Reads a file. Numbers and booleans become strings as they are written, so `1.10` keeps its zero.
@@ -66,7 +79,10 @@ pub(crate) fn read(bytes: &[u8]) -> Result<(Value, Lines), FileError> {
         return Err(FileError(advice));
     }
     let options = serde_saphyr::options! {
-        budget: serde_saphyr::budget! { max_nodes: MAX_VALUES, max_depth: MAX_DEPTH },
+        // Thousands of routes may share one anchor.
+        budget: serde_saphyr::budget! {
+            max_nodes: MAX_VALUES, max_depth: MAX_DEPTH, enforce_alias_anchor_ratio: false,
+        },
         duplicate_keys: DuplicateKeyPolicy::PassThrough,
         strict_booleans: true,
         tag_policy: TagPolicy::RejectUnsupported,
@@ -74,8 +90,7 @@ pub(crate) fn read(bytes: &[u8]) -> Result<(Value, Lines), FileError> {
     };
     let root = serde_saphyr::from_str_with_options(&text, options);
     let root = root.map_err(|error| FileError(describe(&error)))?;
-    let mut lines = Lines::default();
-    Ok((convert(root, &text, &mut Vec::new(), &mut lines)?, lines))
+    convert(root, &text, &mut Vec::new())
 }
 
 /// The text with an empty line in place of each line that is only a comment.
@@ -110,30 +125,29 @@ enum Node {
     Mapping(Vec<(Spanned<String>, Spanned<Node>)>),
 }
 
-fn convert(
-    node: Spanned<Node>,
-    text: &str,
-    path: &mut Path,
-    lines: &mut Lines,
-) -> Result<Value, FileError> {
+fn convert(node: Spanned<Node>, text: &str, path: &mut Path) -> Result<(Value, Lines), FileError> {
     let span = node.defined.span();
     let start = span.byte_offset().unwrap_or_default() as usize;
     let end = start + span.byte_len().unwrap_or_default() as usize;
     let written = text.get(start..end).unwrap_or_default();
-    if matches!(node.value, Node::Null) && (written == "~" || written.eq_ignore_ascii_case("null"))
-    {
-        lines.nulls.insert(path.clone());
-    }
-    let mut below = |key: String, line: u64, node| {
+    let is_null = matches!(node.value, Node::Null)
+        && (written == "~" || written.eq_ignore_ascii_case("null"));
+    let mut known = HashMap::<String, Lines>::new();
+    let mut below = |key: String, number: u64, node| {
+        let first = known.get(&key).map(|it| it.number);
         path.push(key);
-        if let Some(first) = lines.numbers.insert(path.clone(), line) {
-            return Err(lines.error(path, format!("the key is also on line {first}; remove one")));
+        if let Some(first) = first {
+            return Err(error(
+                Some(number),
+                path,
+                format!("the key is also on line {first}; remove one"),
+            ));
         }
-        let value = convert(node, text, path, lines);
-        path.pop();
-        value
+        let (value, lines) = convert(node, text, path)?;
+        known.extend(path.pop().map(|key| (key, Lines { number, ..lines })));
+        Ok(value)
     };
-    Ok(match node.value {
+    let value = match node.value {
         Node::Null => Value::Null,
         Node::Text(text) => text.into(),
         Node::Plain => written.into(),
@@ -149,7 +163,8 @@ fn convert(
             }
             all.into()
         }
-    })
+    };
+    Ok((value, Lines { number: 0, is_null, below: Arc::new(known) }))
 }
 
 impl<'de> Deserialize<'de> for Node {

@@ -1,8 +1,9 @@
 //! A call to either version of API Gateway, and how its operations read and change the catalog.
 
-use turnpike_catalog::{Document, Documents, Edit, Key, Prefix, Stored};
+use turnpike_catalog::{Document, Documents, Edit, Key, Prefix, Stored, keys};
 use turnpike_control::wire::{Call, Error, Input};
 use turnpike_control::{Context, Control};
+use turnpike_model::id::ApiId;
 
 /// A call that has found its operation. Each `VERSION` of the API adds its operations as methods.
 pub(crate) struct GatewayCall<'a, const VERSION: u8> {
@@ -13,6 +14,7 @@ pub(crate) struct GatewayCall<'a, const VERSION: u8> {
 
 impl<'a, const VERSION: u8> GatewayCall<'a, VERSION> {
     pub(crate) fn new(context: &'a Context) -> Result<Self, Error> {
+        refuse_edit_of_service(&context.control, &context.call)?;
         Ok(Self { control: &context.control, call: &context.call, body: &context.input.members })
     }
 
@@ -65,6 +67,19 @@ impl<'a, const VERSION: u8> GatewayCall<'a, VERSION> {
         }
         Ok(())
     }
+}
+
+/// Rejects a call that would change a service's API, stage or deployments.
+fn refuse_edit_of_service(control: &Control, call: &Call) -> Result<(), Error> {
+    if call.method == "GET" || control.catalog.is_staged() {
+        return Ok(());
+    }
+    let api = match &call.segments().iter().map(String::as_str).collect::<Vec<_>>()[..] {
+        ["v2", "apis", _, "stages", _, "cache", "authorizers"] => None,
+        ["v2", "apis", api, ..] => control.catalog.get(&keys::api(&ApiId::new(*api)))?,
+        _ => None,
+    };
+    api.and_then(|it| it.value.owner()).map_or(Ok(()), |it| Err(Error::bad_request(it.refusal())))
 }
 
 /// Documents without their revisions.

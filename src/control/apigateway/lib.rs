@@ -27,3 +27,4 @@ pub mod sdk;
 pub mod undeployed;
 
 pub use deployment_warning::Review;
+pub use description::describe_stage;

@@ -200,8 +200,7 @@ fn stages(documents: &Documents<'_>, api: &ApiId) -> Result<Vec<Served>, Error> 
         auto_deploy: false,
     });
     let v2 = documents.list(&keys::api_stages(api))?.into_iter().map(|stage| Served {
-        starts_rollout: stage.value.tags.contains_key(ROLLOUT_TAG)
-            && stage.value.deployment.is_some(),
+        starts_rollout: stage.value.rollout_plan().is_some() && stage.value.deployment.is_some(),
         name: stage.value.name,
         deployment: stage.value.deployment,
         canary: stage.value.canary.map(|canary| canary.deployment),

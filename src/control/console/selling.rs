@@ -1,6 +1,6 @@
 //! The definitions that the console's portal pages share with `turnpike portal`.
 
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use turnpike_model::json::{scalar, text};
 
@@ -17,23 +17,6 @@ pub const USAGE_COLUMNS: [(&str, &str); 10] = [
     ("start", "start"),
     ("end", "end"),
 ];
-
-/// The input of CreatePortal for a public portal with the default domain name and colors.
-pub fn new_portal(name: &str) -> Value {
-    let colors = json!({
-        "accentColor": "#2554d6",
-        "backgroundColor": "#ffffff",
-        "errorValidationColor": "#b91c1c",
-        "headerColor": "#ffffff",
-        "navigationColor": "#ffffff",
-        "textColor": "#1c2028",
-    });
-    json!({
-        "authorization": {"none": {}},
-        "endpointConfiguration": {"none": {}},
-        "portalContent": {"displayName": name, "theme": {"customColors": colors}},
-    })
-}
 
 /// Sets `label` in a customer or a request. Anyone can claim an address at some providers, so the
 /// label marks an address that is not verified.

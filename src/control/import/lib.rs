@@ -29,3 +29,4 @@ pub use publish::{Published, local_url_by_path, url_of};
 pub use service::{BackendCredential, MAX_CREDENTIAL, SERVICE_HEADING};
 pub use stage_review::StageReview;
 pub use transparency::root_url;
+pub use usage_plan::TAG as PLAN_TAG;

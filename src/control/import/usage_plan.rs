@@ -9,7 +9,7 @@ use turnpike_model::json::{items, text};
 use turnpike_model::rest::Measure;
 
 /// The tag that marks a plan of this command. Its value is `API/STAGE`.
-const TAG: &str = "turnpike-import";
+pub const TAG: &str = "turnpike-import";
 
 /// The quota of each key.
 #[derive(Clone, Debug, PartialEq)]

@@ -1,11 +1,14 @@
 //! The definition of an API of either version, as a deployment or the draft has it.
 
+use serde_json::{Value, json};
 use turnpike_catalog::{Catalog, Error, keys};
 use turnpike_model::access::AccessTable;
 use turnpike_model::id::{ApiId, DeploymentId};
+use turnpike_model::service::{DeployedApi, Service};
 use turnpike_model::{http, rest};
 
 use crate::difference::{Difference, Parts, marked_differences, parts_of_http, parts_of_rest};
+use crate::marks::SERVICE;
 
 /// The routes and settings of an API.
 pub enum ApiDefinition {
@@ -13,6 +16,8 @@ pub enum ApiDefinition {
     Rest(rest::Snapshot),
     /// An HTTP or WebSocket API.
     V2(http::Snapshot),
+    /// A service, with its view.
+    Service(http::Snapshot, Box<Service>),
 }
 
 impl ApiDefinition {
@@ -24,11 +29,16 @@ impl ApiDefinition {
     ) -> Result<Option<Self>, Error> {
         // Only bytes are copied under the catalog's lock. They are parsed afterwards.
         let (rest, http) = catalog.read(|documents| {
-            (documents.pick(&keys::snapshot(api, id)), documents.pick(&keys::api_snapshot(api, id)))
+            (documents.pick(&keys::snapshot(api, id)), documents.pick(&keys::deployed_api(api, id)))
         });
         Ok(match (rest, http) {
             (Some(snapshot), _) => Some(Self::Rest(snapshot.read()?)),
-            (None, Some(snapshot)) => Some(Self::V2(snapshot.read()?)),
+            (None, Some(deployed)) => Some(match deployed.read()? {
+                DeployedApi { snapshot, service: Some(service) } => {
+                    Self::Service(snapshot, Box::new(service))
+                }
+                DeployedApi { snapshot, service: None } => Self::V2(snapshot),
+            }),
             (None, None) => None,
         })
     }
@@ -38,6 +48,16 @@ impl ApiDefinition {
         match self {
             Self::Rest(snapshot) => parts_of_rest(snapshot),
             Self::V2(snapshot) => parts_of_http(snapshot),
+            Self::Service(snapshot, service) => {
+                let mut parts = parts_of_http(snapshot);
+                let rates = service.routes.iter().filter_map(|(key, it)| {
+                    Some((key.to_string(), json!(it.rate.as_ref()?.limit)))
+                });
+                let Service { firewall, rate, cache, pools, .. } = &**service;
+                let own = json!({"firewall": firewall, "rate": rate, "rates": rates.collect::<Value>(), "cache": cache, "pools": pools});
+                parts.insert(SERVICE.to_owned(), own);
+                parts
+            }
         }
     }
 
@@ -46,6 +66,7 @@ impl ApiDefinition {
         match self {
             Self::Rest(snapshot) => AccessTable::of_rest(snapshot),
             Self::V2(snapshot) => AccessTable::of_v2(snapshot),
+            Self::Service(_, service) => service.access(),
         }
     }
 

@@ -8,6 +8,8 @@ use turnpike_model::readings::PATHS_TAG;
 use turnpike_model::tags::{CORS_TAG, PREFLIGHTS_TAG};
 use turnpike_model::transparent::CREDENTIAL_TAG;
 
+/// The name of the part that has what a service's view lacks.
+pub(crate) const SERVICE: &str = "service";
 /// The members of a method or a route that choose its authorization.
 const AUTHORIZATION: [&str; 4] =
     ["authorizationType", "authorization", "authorizerId", "authorizer"];
@@ -24,7 +26,10 @@ impl OpeningMarks {
         let mut marks = Self::default();
         for opening in openings {
             match opening {
-                Opening::Api(what) => marks.add("API", of_api(what)),
+                Opening::Api(what) => {
+                    marks.add("API", of_api(what));
+                    marks.add(SERVICE, of_service(what));
+                }
                 Opening::NewRoute(route) => marks.add(route, Vec::new()),
                 Opening::Route { from, to, what } => {
                     marks.add(from, if from == to { of_route(what) } else { Vec::new() });
@@ -71,6 +76,16 @@ fn of_route(opening: &RouteOpening) -> Vec<String> {
     })
 }
 
+fn of_service(opening: &ApiOpening) -> Vec<String> {
+    names(match opening {
+        ApiOpening::Allow => &["firewall.allow"],
+        ApiOpening::Deny => &["firewall.deny"],
+        ApiOpening::PerAddress => &["firewall.per_address"],
+        ApiOpening::Attacks => &["firewall.attacks"],
+        _ => &[],
+    })
+}
+
 fn of_api(opening: &ApiOpening) -> Vec<String> {
     let tag = |name: &str| vec![format!("tags.{name}")];
     match opening {
@@ -90,7 +105,7 @@ fn of_api(opening: &ApiOpening) -> Vec<String> {
         ApiOpening::PrivateEndpoint => names(&["endpoint.type"]),
         ApiOpening::HostCheck => names(&["endpointAccessMode"]),
         ApiOpening::KeySource => names(&["apiKeySource", "apiKeySelectionExpression"]),
-        // No deployment has these.
+        // Only the part of a service has these.
         ApiOpening::Allow
         | ApiOpening::Deny
         | ApiOpening::PerAddress

@@ -89,12 +89,17 @@ impl Stage {
         trial.is_some_and(|trial| trial.measurement == 0)
     }
 
-    /// The plan of the stage's tag.
+    /// The plan of the stage's tag, or of its service's file.
     pub(crate) fn tagged_plan(&self) -> Option<&str> {
         match self {
             Self::Rest(stage) => stage.value.tags.get(ROLLOUT_TAG).map(String::as_str),
-            Self::Http(stage) => stage.value.tags.get(ROLLOUT_TAG).map(String::as_str),
+            Self::Http(stage) => stage.value.rollout_plan(),
         }
+    }
+
+    /// Whether the stage is a service's.
+    pub(crate) fn is_of_service(&self) -> bool {
+        matches!(self, Self::Http(stage) if stage.value.service.is_some())
     }
 
     /// The deployments that it has served.

@@ -129,7 +129,10 @@ pub(crate) fn begin_by_tag(
             }
             warnings.extend(Warning::of_plan(&plan));
             let (deployment, variables) = (canary.deployment.clone(), Strings::new());
-            let by = format!("by the stage's tag {ROLLOUT_TAG}");
+            let by = match stage.is_of_service() {
+                true => "by the service's file".to_owned(),
+                false => format!("by the stage's tag {ROLLOUT_TAG}"),
+            };
             begin(stage, rollouts, Wish { deployment, variables, plan, by, warnings }, now).ok()
         });
     let served = || Turn { rollouts: rollouts.clone(), change: Some(Change::Promote) };

@@ -32,7 +32,7 @@ mod tests;
 use std::sync::Arc;
 
 pub use action::{Action, CustomResponse, HeaderList, has_inserted_prefix, is_reserved_header};
-pub use attacks::{ManagedGroup, ManagedRule, Version};
+pub use attacks::{ATTACK_GROUPS, ManagedGroup, ManagedRule, Version, attack_rules};
 pub use check::{Report, address_rate_rule, check, describe};
 pub use definition::Invalid;
 pub use geo::{Geo, GeoStatus};

@@ -17,7 +17,7 @@ use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::local_hosts;
 use turnpike_model::rest::{BasePathMapping, RoutingMode, Strings, UsagePlan, name_in_label};
 use turnpike_model::text::counted;
-use turnpike_model::transparent::{is_transparent, stage_label};
+use turnpike_model::transparent::stage_label;
 use turnpike_traffic::stage::{StageBackend, StageOutline};
 
 /// Maximum number of stages in a summary, and of the items in each list of a stage.
@@ -148,7 +148,7 @@ fn read(catalog: &Catalog, id: &ApiId) -> Result<SummarizedApi, Error> {
     Ok(SummarizedApi {
         protocol: api.protocol.as_str(),
         has_default_endpoint: !api.disable_execute_api_endpoint,
-        is_transparent: is_transparent(&api.tags),
+        is_transparent: api.is_transparent(),
         name: api.name,
         stages: catalog.values(&keys::api_stages(id))?.into_iter().map(|it| it.name).collect(),
     })

@@ -23,6 +23,7 @@ use turnpike_apigateway::apigateway;
 use turnpike_apigateway::apigatewayv2::add_portal_stage;
 use turnpike_apigateway::conversion::conversion;
 use turnpike_apigateway::sales::{SellerCall, SellerOperation as Seller};
+use turnpike_apply::ServiceCall;
 use turnpike_control::wire::{Answer, Error};
 use turnpike_lambda::lambda;
 use turnpike_lambda::lambda::supplied_layers;
@@ -198,6 +199,15 @@ pub(super) const ROUTES: &[Route] = &[
         Box::pin(apigateway::end_key_grace(&it.shared.control, &it.call, it.name("id")))
     })),
 
+    Signed(Get, "/_turnpike/services/{name}", Read("GetService"),
+        Buffered(|it| Box::pin(service(it).show()))),
+    Signed(Post, "/_turnpike/services/{name}", Read("DiffService"),
+        Buffered(|it| Box::pin(service(it).diff()))),
+    Signed(Put, "/_turnpike/services/{name}", Audited("ApplyService"),
+        Buffered(|it| Box::pin(service(it).apply()))),
+    Signed(Delete, "/_turnpike/services/{name}", Audited("DeleteService"),
+        Buffered(|it| Box::pin(service(it).delete()))),
+
     Signed(Get, "/_turnpike/rollouts", DEPLOYMENTS,
         Buffered(|it| Box::pin(deployments::recent_rollouts(it)))),
     Signed(Get, "/_turnpike/rollouts/{api}/{stage}", DEPLOYMENTS,
@@ -293,6 +303,17 @@ pub(super) const ROUTES: &[Route] = &[
 /// This node's shares of the quotas of the plans that are in use here.
 async fn quotas(context: &Context) -> Result<Answer, Error> {
     Ok(Answer::json(200, json!({"plans": context.shared.plans.observe().await})))
+}
+
+fn service(context: &Context) -> ServiceCall<'_> {
+    let (Context { shared, call, caller, .. }, name) = (context, context.name("name"));
+    ServiceCall {
+        control: &shared.control,
+        call,
+        caller,
+        name,
+        serves_tls: shared.tls_gateway.is_some(),
+    }
 }
 
 fn seller(context: &Context) -> SellerCall<'_> {

@@ -71,7 +71,8 @@ pub(super) fn certificate(
         ),
         ProblemKind::DomainCertificate => (
             format!("certificate of {name}"),
-            "Import a new certificate under the same ARN, or check why its automatic renewal fails.",
+            "Apply the service's file with a new certificate, import one under the same ARN, or check \
+             why its automatic renewal fails.",
         ),
         _ => (
             format!("client certificate {name}"),

@@ -1,16 +1,11 @@
 """`turnpike diff` and `turnpike apply` on an API that exists."""
 
-import json
-import subprocess
-
 import pytest
 
 from api_files import ELSEWHERE, QUICK, ApiFile, Calling, as_user
-from conftest import BINARY, eventually, free_port, replace
+from conftest import eventually, fetch, free_port, replace
 from identities import statement, user
 from targets import Target, failing
-
-VISIBLE = {"SampledRequestsEnabled": False, "CloudWatchMetricsEnabled": False, "MetricName": "a"}
 
 
 @pytest.fixture
@@ -30,21 +25,19 @@ def urls(*targets):
     return [f"http://{it.address}" for it in targets]
 
 
-def events(file):
-    return file.node.client("cloudformation").describe_stack_events(StackName=file.name)[
-        "StackEvents"
-    ]
+def deployments(file):
+    return file.node.client("apigatewayv2").get_deployments(ApiId=file.api)["Items"]
 
 
 def test_a_second_apply_changes_nothing_and_a_change_needs_confirmation(file, targets):
     file.write(
         backend=urls(*targets), plans={"a": {"rate": "100/minute"}}, allow=ELSEWHERE, logs=True
     )
-    first, before = file.apply().applied, events(file)
+    first, before = file.apply().applied, deployments(file)
     assert "nothing to change" in file.run("apply").stdout
-    assert file.apply().applied == first | {"differences": []} and events(file) == before
+    assert file.apply().applied == first | {"differences": []} and deployments(file) == before
     assert "add --yes" in file.write(allow="off").run("apply", status=1).stderr
-    assert events(file) == before
+    assert deployments(file) == before
 
 
 def test_each_environment_is_its_own_api(file, targets):
@@ -61,154 +54,84 @@ def test_each_environment_is_its_own_api(file, targets):
 
 def test_the_preview_starts_with_openings_and_counts_recent_requests(file):
     routes = {"GET /old": {"auth": "none"}, "GET /free": {"auth": "none"}, "GET /paid": {}}
-    file.write(plans={"a": {"quota": "5/day"}}, routes=routes, allow="127.0.0.1").apply()
+    file.write(
+        plans={"a": {"quota": "5/day"}}, routes=routes, allow="127.0.0.1", rollout=QUICK
+    ).apply()
     assert {file.call(path).status for path in ["/old"] * 3 + ["/free"]} == {200}
     routes = {"GET /free": {}, "GET /paid": {"auth": "none"}}
-    file.write(plans={"a": {"quota": "6/day"}}, routes=routes, allow=None, rollout=QUICK)
+    file.write(plans={"a": {"quota": "6/day"}}, routes=routes, allow=None)
     eventually(lambda: file.differences()["routes.GET /old"]["recentRequests"] == 3, pause=0.3)
     assert file.run("diff", status=3).stdout.splitlines()[1:] == [
-        "  ~ routes.GET /paid.auth: key → none  (may let someone in; through the rollout)",
         "  - allow: [127.0.0.1/32]  (may let someone in; after the rollout)",
-        "  ~ routes.GET /free.auth: none → key  (1 request in the last 24 hours; through the rollout)",
+        "  ~ routes.GET /paid.auth: key → none  (may let someone in; after the rollout)",
+        "  ~ routes.GET /free.auth: none → key  (1 request in the last 24 hours; at once)",
         "  - routes.GET /old: {auth: none}  (3 requests in the last 24 hours; through the rollout)",
         "  ~ plans.a.quota: 5/day → 6/day  (at once)",
-        "  + rollout: steps=50 hold=1s interval=1s min-requests=10 max-slowdown=off"
-        " max-outcome-shift=off  (at once)",
-        "note: until the rollout ends, the earlier deployment serves requests that the file rejects;"
-        " `turnpike canary promote` ends it at once",
     ]
 
 
-def hand_changes(file, target):
-    """Changes by hand, each with a setting that `diff` must name for it."""
-    node, name = file.node, file.name
-    v1, v2, waf, elb = map(node.client, ("apigateway", "apigatewayv2", "wafv2", "elbv2"))
-    api = lambda: {"ApiId": file.api}
-    stage = lambda **members: v2.update_stage(**api(), StageName="live", **members)
-    plan = lambda patches: v1.update_usage_plan(
-        usagePlanId=file.applied["plans"]["a"], patchOperations=patches
-    )
-    deploy = lambda: v2.create_deployment(**api(), StageName="live")
-    route = lambda: next(it for it in v2.get_routes(**api())["Items"] if it["RouteKey"] == "ANY /")
-    opened = lambda: v2.update_route(**api(), RouteId=route()["RouteId"], ApiKeyRequired=False)
-    tag_api = lambda tags: v2.tag_resource(
-        ResourceArn=file.stage_arn.split("/stages")[0], Tags=tags
-    )
-    scope = {"Scope": "REGIONAL"}
-    own = lambda listed: next(it for it in listed if it["Name"].startswith(name))
-    named = lambda it: {member: it[member] for member in ("Name", "Id", "LockToken")} | scope
-    group = lambda: next(
-        it
-        for it in elb.describe_target_groups()["TargetGroups"]
-        if name + "-" in it["TargetGroupName"]
-    )["TargetGroupName"]
-
-    def slow_down():
-        integration = route()["Target"].split("/")[1]
-        v2.update_integration(**api(), IntegrationId=integration, TimeoutInMillis=50)
-        deploy()
-
-    def replace_rules():
-        found = named(own(waf.list_web_acls(**scope)["WebACLs"]))
-        waf.update_web_acl(**found, DefaultAction={"Allow": {}}, VisibilityConfig=VISIBLE)
-
-    def widen():
-        found = named(own(waf.list_ip_sets(**scope)["IPSets"]))
-        waf.update_ip_set(**found, Addresses=["10.0.0.0/8"])
-
-    def associate_another():
-        closed = {"DefaultAction": {"Block": {}}, "VisibilityConfig": VISIBLE}
-        other = waf.create_web_acl(Name=f"other-{name}", **scope, **closed)["Summary"]
-        waf.associate_web_acl(WebACLArn=other["ARN"], ResourceArn=file.stage_arn)
-
-    def move_mapping():
-        domain = {"DomainName": f"{name}.example.com"}
-        mapping = v2.get_api_mappings(**domain)["Items"][0]["ApiMappingId"]
-        v2.update_api_mapping(**api(), **domain, ApiMappingId=mapping, ApiMappingKey="v1")
-
-    def change_algorithm():
-        [found] = elb.describe_target_groups(Names=[group()])["TargetGroups"]
-        value = {"Key": "load_balancing.algorithm.type", "Value": "least_outstanding_requests"}
-        elb.modify_target_group_attributes(
-            TargetGroupArn=found["TargetGroupArn"], Attributes=[value]
-        )
-
-    def delete_mapped(delete):
-        v2.delete_domain_name(DomainName=f"{name}.example.com")
-        delete()
-
-    return [
-        ("routes.ANY /.auth", opened),
-        ("routes.ANY /.auth", lambda: (opened(), deploy())),
-        ("routes.ANY /.auth", lambda: (stage(AutoDeploy=True), opened())),
-        ("route ANY / timeoutMillis", slow_down),
-        ("routes.GET /new", lambda: v2.create_route(**api(), RouteKey="GET /new")),
-        ("cors.origins", lambda: v2.update_api(**api(), CorsConfiguration={"AllowOrigins": ["*"]})),
-        ("limits.body", lambda: (tag_api({"turnpike:max-request-mib": "1"}), deploy())),
-        ("API Tags/turnpike:paths", lambda: tag_api({"turnpike:paths": "literal"})),
-        ("API Name", lambda: v2.update_api(**api(), Name="renamed")),
-        (
-            "API DisableExecuteApiEndpoint",
-            lambda: v2.update_api(**api(), DisableExecuteApiEndpoint=True),
-        ),
-        (
-            "cache",
-            lambda: v2.tag_resource(
-                ResourceArn=file.stage_arn, Tags={"turnpike:response-cache": "ttl=9"}
-            ),
-        ),
-        ("limits.rate", lambda: stage(DefaultRouteSettings={"ThrottlingRateLimit": 0})),
-        ("routes.ANY /.rate", lambda: stage(RouteSettings={"ANY /": {"ThrottlingBurstLimit": 0}})),
-        ("logs", lambda: stage(AccessLogSettings={"Format": "$context.requestId"})),
-        ("stage StageVariables", lambda: stage(StageVariables={"a": "b"})),
-        ("plans.a.quota", lambda: plan(replace("/quota/limit", "1"))),
-        ("plans.a.rate", lambda: plan(replace("/throttle/rateLimit", "0"))),
-        (
-            "plans.a",
-            lambda: plan([{"op": "remove", "path": "/apiStages", "value": f"{file.api}:live"}]),
-        ),
-        ("allow", widen),
-        ("allow", lambda: waf.disassociate_web_acl(ResourceArn=file.stage_arn)),
-        ("web ACL Rules", replace_rules),
-        ("web ACL", associate_another),
-        ("backend pool", lambda: node.command("backends", "add", group(), target.address)),
-        ("backend pool", lambda: node.command("backends", "remove", group(), "--yes")),
-        ("backend pool", change_algorithm),
-        ("domain ApiMappingKey", move_mapping),
-        ("domain", lambda: delete_mapped(lambda: None)),
-        ("stage", lambda: delete_mapped(lambda: v2.delete_stage(**api(), StageName="live"))),
-        ("API", lambda: delete_mapped(lambda: v2.delete_api(**api()))),
-    ]
-
-
-def test_changes_by_hand_are_shown_and_corrected(file, targets):
-    domain = {"name": f"{file.name}.example.com", "tls": False}
+def test_a_call_that_would_edit_a_service_is_refused_and_names_the_file(file, one, targets):
+    domain = {"DomainName": f"{file.name}.example.com"}
     file.write(backend=urls(targets[0]), plans={"a": {"quota": "999/day"}}, allow="127.0.0.1")
-    key = file.write(domain=domain).apply().key("a")
-    labels = {"ResourceArn": file.stage_arn, "Tags": {"team": "shop"}}
-    file.node.client("apigatewayv2").tag_resource(**labels)
+    file.write(domain={"name": domain["DomainName"], "tls": False}).apply()
+    v1, v2, elb = map(one.client, ("apigateway", "apigatewayv2", "elbv2"))
+    api, plan = {"ApiId": file.api}, {"usagePlanId": file.applied["plans"]["a"]}
+    [route] = [it for it in v2.get_routes(**api)["Items"] if it["RouteKey"] == "ANY /"]
+    assert v2.get_route(**api, RouteId=route["RouteId"])["ApiKeyRequired"]
+    [mapping] = v2.get_api_mappings(**domain)["Items"]
+    groups = elb.describe_target_groups()["TargetGroups"]
+    [group] = [it["TargetGroupArn"] for it in groups if f"{file.name}-" in it["TargetGroupName"]]
+    setting = {"turnpike:paths": "literal"}
+    for call, members in [
+        (v2.update_route, api | {"RouteId": route["RouteId"], "ApiKeyRequired": False}),
+        (v2.create_route, api | {"RouteKey": "GET /new"}),
+        (v2.update_api, api | {"Name": "renamed"}),
+        (v2.reimport_api, api | {"Body": '{"openapi": "3.0.3", "paths": {}}'}),
+        (v2.create_deployment, api | {"StageName": "live"}),
+        (v2.create_stage, api | {"StageName": "extra"}),
+        (v2.update_stage, api | {"StageName": "live", "AutoDeploy": True}),
+        (v2.delete_stage, api | {"StageName": "live"}),
+        (v2.delete_api, api),
+        (v2.tag_resource, {"ResourceArn": file.stage_arn.split("/stages")[0], "Tags": setting}),
+        (v1.update_usage_plan, plan | {"patchOperations": replace("/quota/limit", "1")}),
+        (v2.delete_api_mapping, domain | {"ApiMappingId": mapping["ApiMappingId"]}),
+        (v2.delete_domain_name, domain),
+        (elb.register_targets, {"TargetGroupArn": group, "Targets": [{"Id": targets[1].host}]}),
+        (elb.delete_target_group, {"TargetGroupArn": group}),
+    ]:
+        with pytest.raises(v2.exceptions.ClientError, match=r"api\.yaml"):
+            call(**members)
+    words = ["--name", file.name, "--backend", urls(targets[1])[0], "--stage=test", "--yes"]
+    assert "api.yaml" in one.command("import", *words).stderr
     assert file.differences() == {}
-    for setting, change in hand_changes(file, targets[1]):
-        change()
-        found = file.differences()
-        named = [it for name, it in found.items() if name.startswith(setting)]
-        assert named and named[0]["changedByHand"], (setting, found)
-        assert file.apply("--allow-unprotected").differences() == {}, setting
-        assert [file.call().status, file.call(headers=key).text] == [401, targets[0].host], setting
 
 
-def test_a_web_acl_that_the_file_lacks_is_removed_and_other_additions_are_named(file, one):
-    waf, v2 = one.client("wafv2"), one.client("apigatewayv2")
-    closed = {"DefaultAction": {"Block": {}}, "VisibilityConfig": VISIBLE, "Scope": "REGIONAL"}
-    other = waf.create_web_acl(Name=f"other-{file.name}", **closed)["Summary"]["ARN"]
-    waf.associate_web_acl(WebACLArn=other, ResourceArn=file.apply().stage_arn)
-    assert file.differences()["web ACL"]["opensAccess"]
-    assert "remove web ACL, which was set by hand" in file.run("apply", "--yes", status=1).stderr
-    assert file.apply("--allow-unprotected").call().status == 200
-    v2.create_stage(ApiId=file.api, StageName="extra")
-    one.client().create_usage_plan(name="extra", apiStages=[{"apiId": file.api, "stage": "live"}])
-    shown = file.run("diff").stdout
-    assert "the stage extra also serves" in shown and "the usage plan extra may also" in shown
+def test_operations_survive_an_apply(file, one, targets):
+    key = file.write(backend=urls(*targets[:2]), auth="key").apply().key("default")
+    v1, v2, host = one.client(), one.client("apigatewayv2"), f"more-{file.name}.example.com"
+    v2.tag_resource(ResourceArn=file.stage_arn, Tags={"team": "shop"})
+    v2.create_domain_name(DomainName=host, DomainNameConfigurations=[{"CertificateName": "any"}])
+    v2.create_api_mapping(ApiId=file.api, Stage="live", DomainName=host)
+    stages = [{"apiId": file.api, "stage": "live"}]
+    file.applied["plans"]["extra"] = v1.create_usage_plan(name="extra", apiStages=stages)["id"]
+    further = file.key("extra") | {"host": host}
+    [line] = [
+        it for it in one.command("backends", "list").stdout.splitlines() if f"{file.name}-" in it
+    ][:1]
+    drained = one.command("backends", "drain", line.split()[0], targets[0].address)
+    assert drained.returncode == 0, drained.stderr
+    assert "the usage plan extra may also" in file.run("diff").stdout
+
+    file.write(headers={"request": {"x-a": "1"}}, backend=urls(*targets[:2])).apply()
+    at_domain = lambda: fetch(f"http://{one.address('gateway')}/", headers=further)
+    assert {at_domain().text for _ in range(10)} == {targets[1].host}
+    assert "ARN" not in one.command("backends", "add", line.split()[0], targets[0].address).stdout
+    eventually(lambda: at_domain().text == targets[0].host)
+    assert v2.get_tags(ResourceArn=file.stage_arn)["Tags"] == {"team": "shop"}
+    file.another_web_acl()
+    assert file.write(deny=ELSEWHERE).apply().call(headers=key).status == 403
+    one.client("wafv2").disassociate_web_acl(ResourceArn=file.stage_arn)
+    assert file.call(headers=key).status == 200 and file.differences() == {}
 
 
 def test_no_apply_deletes_keys_or_usage(file, one):
@@ -250,11 +173,10 @@ def test_deletion_leaves_nothing_and_never_opens_the_api(file, one, targets):
     file.write(backend=urls(targets[0]), allow=ELSEWHERE, domain=domain).apply()
     file.write(backend=urls(targets[1]), auth={"key": True}).apply().write(auth="none").apply()
     with Calling(file.call) as callers:
-        file.run("delete", "--yes")
+        assert one.command("delete", file.name, "--yes").returncode == 0
     assert 200 not in callers.statuses[0]
-    waf, scope = one.client("wafv2"), {"Scope": "REGIONAL"}
-    left = [waf.list_web_acls(**scope), waf.list_ip_sets(**scope), one.client().get_domain_names()]
-    left += [one.client("elbv2").describe_target_groups(), one.client().get_usage_plans(limit=500)]
+    left = [one.client().get_domain_names(), one.client().get_usage_plans(limit=500)]
+    left += [one.client("elbv2").describe_target_groups(), one.client("apigatewayv2").get_apis()]
     assert not any(f"{file.name}{end}" in str(left) for end in "-.'")
 
 
@@ -291,7 +213,7 @@ def test_the_pool_that_remains_for_a_rollback_raises_no_alert(file, one, targets
     targets[0].health = targets[1].health = 500
     listed = lambda: one.command("backends", "list").stdout.splitlines()
     is_down = lambda target: any(target.address in it and "unhealthy" in it for it in listed())
-    eventually(lambda: all(map(is_down, targets[:2])), pause=0.5)
+    eventually(lambda: is_down(targets[1]), pause=0.5)
     down = [name for name, up in one.figures().items() if "backend_up" in name and up == "0"]
     assert [it.address in str(down) for it in targets[:2]] == [False, True]
 
@@ -306,13 +228,12 @@ def test_a_route_is_never_less_protected_than_before_and_after(file, rollout):
     with Calling(file.call, file.call) as callers:
         file.write(**by_key).apply()
         if rollout:
-            assert file.call(headers=key).status == 403 and list(file.differences()) == ["allow"]
-            assert file.node.command("canary", "promote", file.name, "live").returncode == 0
-            file.apply()
+            assert {file.call(headers=key).status for _ in range(9)} == {403}
+            file.command("canary", "promote")
         assert file.call(headers=key).status == 200
         file.write(**by_address).apply()
         assert file.call(headers=key).status == 403
-        file.write(**by_key, stage="next").run("apply", "--yes")
+        file.write(**by_key, stage="next", rollout=None).run("apply", "--yes")
     assert all(seen and seen <= {401, 403, 404} for seen in callers.statuses)
     assert file.apply().call(headers=key).status == 200
 
@@ -323,9 +244,9 @@ def test_a_failed_apply_leaves_the_old_api_serving(file, one, targets, issuer):
     one.client().create_domain_name(domainName=taken, certificateName="any")
     other = {"backend": urls(targets[0]), "plans": {"a": {"quota": "1/day"}}, "auth": "none"}
     for fault, reason in [
-        ({"domain": {"name": taken, "tls": False}}, "already exists"),
+        ({"domain": {"name": taken, "tls": False}}, "exists already"),
         ({"auth": {"jwt": {"issuer": f"{issuer.url}/none", "audience": "a"}}}, "404 Not Found"),
-        ({"domain": "api.example.com"}, "TURNPIKE_ACME_DIRECTORY"),
+        ({"domain": "api.example.com"}, "--acme-directory"),
     ]:
         file.settings = before | other | fault
         with Calling(file.call, lambda: file.call(headers=key)) as callers:
@@ -335,49 +256,41 @@ def test_a_failed_apply_leaves_the_old_api_serving(file, one, targets, issuer):
     assert file.write().differences() == {}
 
 
-def test_an_interrupted_apply_is_completed_by_the_cluster(file, one, targets):
-    before = len(events(file.apply()))
-    file.write(backend=urls(*targets), routes={f"GET /{number}": {} for number in range(100)})
-    variables = one.environment | {"TURNPIKE_ADMIN_URL": one.admin}
-    with subprocess.Popen([BINARY, "apply", file.path, "--yes"], env=variables) as command:
-        eventually(lambda: len(events(file)) > before, pause=0.002)
-        command.kill()
-    assert file.call().status == 200 and file.differences() == {}
-
-
-def test_a_file_takes_over_nothing_that_it_has_not_created(file, one, tmp_path, backend):
-    one.client("apigatewayv2").create_api(Name=file.name, ProtocolType="HTTP")
-    assert "was not created from a file" in file.run("apply", status=1).stderr
+def test_a_file_takes_over_neither_a_plain_api_nor_that_of_another_file(
+    file, one, tmp_path, backend
+):
+    one.client("apigatewayv2").create_api(
+        Name=file.name, ProtocolType="HTTP", Target=f"http://{backend}"
+    )
+    assert "is not transparent" in file.run("apply", status=1).stderr
     file = ApiFile(one, tmp_path, backend=f"http://{backend}", auth="key", environments={"b": {}})
     file.apply("--env", "b").name += "-b"
-    assert "in the environment b" in file.write().run("apply", status=1).stderr
+    assert "belongs to a file with the name" in file.write().run("apply", status=1).stderr
 
 
-def test_the_printed_template_is_an_ordinary_stack(file, one, targets):
-    file.write(backend=urls(targets[0]), allow="127.0.0.1", routes={"GET /a": {"auth": "key"}})
-    template = file.run("apply", "--print-template", TURNPIKE_ADMIN_URL="http://127.0.0.1:1").stdout
-    stacks = one.client("cloudformation")
-    stacks.create_stack(StackName=file.name, TemplateBody=template)
-    stacks.get_waiter("stack_create_complete").wait(StackName=file.name, WaiterConfig={"Delay": 1})
-    outputs = stacks.describe_stacks(StackName=file.name)["Stacks"][0]["Outputs"]
-    api = next(it["OutputValue"] for it in outputs if it["OutputKey"] == "Api")
-    file.applied = {"api": api, "stage": "live"}
-    assert [file.call().status, file.call("/a").status] == [200, 401]
-    assert "was not created from an API file" in file.run("apply", status=1).stderr
+def test_each_command_needs_only_its_policy(file, one, tmp_path, targets):
+    iam, name = one.client("iam"), f"job-{file.name}"
+    file.write(backend=urls(targets[0]), plans={"a": {}}, allow="127.0.0.1", rollout=QUICK)
+    file.write(portal=f"Portal {file.name}", domain={"name": f"{name}.example.com", "tls": False})
 
+    def policy(kind):
+        arn = f"arn:aws:iam::aws:policy/Turnpike{kind}Access"
+        found = iam.get_policy_version(PolicyArn=arn, VersionId="v1")["PolicyVersion"]
+        return found["Document"]["Statement"]
 
-def test_permissions_are_those_of_the_caller(file, one):
-    reads = ["cloudformation:Describe*", "cloudformation:Get*", "cloudformation:DetectStackDrift"]
-    reads += ["apigateway:GET", "turnpike:Get*", "wafv2:Get*", "wafv2:List*"]
-    file.write(auth="key", allow="127.0.0.1").apply().write(auth="none", plans={"default": {}})
-    for more, refusal in [
-        ([], "cloudformation:UpdateStack"),
-        (["cloudformation:*"], "apigateway:"),
-    ]:
-        with user(one.client("iam"), f"reader-{file.name}", statement(reads + more)) as key:
-            file.variables = as_user(key)
-            assert list(file.differences()) == ["auth"]
-            assert refusal in file.run("apply", "--yes", status=1).stderr
-    assert file.call().status == 401
-    file.variables = {}
-    assert file.apply().call().status == 200 and json.dumps(file.differences()) == "{}"
+    with user(iam, name, *policy("Diff")) as key:
+        assert "is a new API" in file.run("diff", status=3, **as_user(key)).stdout
+        assert "turnpike:ApplyService" in file.run("apply", status=1, **as_user(key)).stderr
+    with user(iam, name, *policy("Apply")) as key:
+        assert file.run("apply", **as_user(key)).stderr == ""
+        headers = file.apply().key("a")
+        with Calling(lambda: file.call(headers=headers)):
+            file.write(cache="1s").run("apply", "--yes", "--wait", **as_user(key))
+    own = statement(["turnpike:ApplyService"], f"arn:aws:turnpike:*:*:/services/{file.name}")
+    with user(iam, name, own) as key:
+        other = ApiFile(one, tmp_path, backend=urls(targets[0]))
+        assert "is not authorized" in other.run("apply", status=1, **as_user(key)).stderr
+        assert (
+            "applied;"
+            in one.command("apply", file.write(logs=True).path, "--yes", **as_user(key)).stdout
+        )

@@ -2,9 +2,10 @@
 
 import json
 import random
+import subprocess
 
 from api_files import ELSEWHERE, ApiFile, Calling
-from conftest import nodes
+from conftest import BINARY, eventually, nodes
 
 ORIGIN = "https://app.example.com"
 PATHS = ["/", "/a", "/a/b", "/c/d/e"]
@@ -124,23 +125,11 @@ def behavior(file, node, key, token, salt):
                 [response.headers[name] for name in shown],
             ]
     stage = node.client("apigatewayv2").get_stage(ApiId=file.api, StageName=file.applied["stage"])
-    own_tags = lambda tags: {name: it for name, it in tags.items() if not name.startswith("aws:")}
-    seen["stage"] = [stage["DefaultRouteSettings"], stage["RouteSettings"], own_tags(stage["Tags"])]
     seen["log"] = "AccessLogSettings" in stage
     for name, id in file.applied["plans"].items():
         plan = node.client().get_usage_plan(usagePlanId=id)
-        seen[name] = [plan.get("quota"), plan.get("throttle"), own_tags(plan.get("tags", {}))]
+        seen[name] = [plan.get("quota"), plan.get("throttle"), plan.get("tags")]
     return seen
-
-
-def rotate(file):
-    """Applies a file with a new credential, in two steps if it also protects or removes routes."""
-    done = file.node.command("apply", file.path, "--yes", "--allow-unprotected", **file.variables)
-    if done.returncode != 0:
-        assert "the new credential would also reach" in done.stderr
-        credential = file.settings["backend-credential"]
-        file.write(backend_credential=None).apply("--allow-unprotected")
-        file.write(backend_credential=credential)
 
 
 def test_after_any_sequence_the_api_behaves_like_a_fresh_apply(
@@ -158,14 +147,87 @@ def test_after_any_sequence_the_api_behaves_like_a_fresh_apply(
         for step in range(6):
             settings, fresh, node = generate(chance, backend, issuer), new_file(), three[step % 3]
             for file in changed, fresh:
-                rotates = "backend-credential" in file.settings.keys() & settings.keys()
                 file.node, file.settings, file.variables = node, settings, {"TOKEN": f"t{step % 2}"}
-                if rotates:
-                    rotate(file.write())
                 file.write().apply("--allow-unprotected")
             key, place = key or changed.key("first"), f"seed {seed}, step {step}: {settings}"
             expected = behavior(fresh, node, fresh.key("first"), token, step)
             assert behavior(changed, node, key, token, step) == expected, place
             assert changed.differences() == {}, place
+            exported = node.command("export", fresh.name, "--format=file", "--file", fresh.path)
+            assert exported.returncode == 0 and fresh.differences() == {}, place
             fresh.run("delete", "--yes")
         changed.run("delete", "--yes")
+
+
+def numbered(chance, backend, number):
+    """A file that puts its number into the backend's path, the request and the response."""
+    marks = {"request": {"x-number": number}, "response": {"x-number": number}}
+    guard = chance.choice([{"auth": "key"}, {"allow": ELSEWHERE}, {"deny": "127.0.0.0/8"}])
+    url = f"http://{backend}/{number}"
+    settings = {"auth": "none", "backend": chance.choice([url, [url]]), "headers": marks}
+    settings["rollout"] = chance.choice(["off", "off", {"steps": [50], "hold": "1h"}])
+    # Each file rejects a stranger at /admin, but for another reason, and admits a key at /open.
+    if "auth" in guard or chance.random() < 0.5:
+        return settings | {
+            "routes": {chance.choice(["/admin", "GET /admin/{rest+}"]): {"auth": "key"}}
+        }
+    return settings | guard
+
+
+class Observed:
+    """A response whose `status` is "whole" if the path, the request and the response agree."""
+
+    def __init__(self, response):
+        self.status = response.status
+        if self.status == 200:
+            echoed = response.json()
+            numbers = {echoed["path"].split("/")[1], *echoed["headers"].get("x-number", [])}
+            is_whole = numbers == {response.headers["x-number"]}
+            self.status = "whole" if is_whole else f"mixed: {echoed}"
+
+
+def test_no_crash_mixes_two_files_or_lets_a_stranger_in(tmp_path, backend, request):
+    chance = random.Random(1)
+    with nodes(tmp_path, 3) as cluster:
+        file = ApiFile(
+            cluster[0], tmp_path, **numbered(chance, backend, 0), plans={"a": {}}
+        ).apply()
+        calls = [lambda node=node: file.call("/admin/a", node) for node in cluster]
+        calls += [lambda node=node: Observed(file.call("/open", node)) for node in cluster]
+        with Calling(*calls) as callers:
+            for number in range(1, 120 if request.config.getoption("--long") else 16):
+                file.node, file.settings = chance.choice(cluster), {}
+                file.write(
+                    **numbered(chance, backend, number), plans={"a": {"quota": f"{number}/day"}}
+                )
+                words = ["apply", file.path, "--yes", "--allow-unprotected"]
+                if chance.random() < 0.25:
+                    words = ["rollback", file.name, "live", "--allow-unprotected"]
+                interrupt(cluster, file.node, words, callers, chance, kills_leader=number % 5 == 0)
+                # The plan and the deployment are those of the same file.
+                found = set(file.differences())
+                assert words[0] == "rollback" or not found or {"plans.a.quota", "backend"} <= found
+    # A killed node causes exceptions.
+    statuses = [{it for it in seen if not str(it).endswith(")")} for seen in callers.seen]
+    assert set().union(*statuses[:3]) == {401, 403} and set().union(*statuses[3:]) == {"whole", 403}
+
+
+def interrupt(cluster, node, words, callers, chance, kills_leader):
+    """Runs a command, and kills it or the leader after some of the callers' requests."""
+    members = node.status()["members"]
+    [leader] = [
+        it
+        for it in cluster
+        if any(m["role"] == "leader" and m["address"] == it.address("cluster") for m in members)
+    ]
+    count = lambda: sum(seen.total() for seen in callers.seen)
+    until, variables = (
+        count() + chance.randrange(120),
+        node.environment | {"TURNPIKE_ADMIN_URL": node.admin},
+    )
+    quiet = {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL}
+    with subprocess.Popen([BINARY, *words], env=variables, **quiet) as command:
+        eventually(lambda: count() >= until, pause=0.001)
+        (leader if kills_leader else command).kill()
+    if kills_leader:
+        leader.start().wait_ready()

@@ -82,6 +82,25 @@ def test_keys_plans_cors_addresses_headers_and_an_open_route(file):
     assert file.write(deny="off").apply().call("/health").status == 200
 
 
+def test_protection_covers_paths_below_and_preflights(file):
+    routes = {"/admin": {"auth": "key"}, "GET /admin/health": {"auth": "none"}}
+    file.write(routes=routes | {"/a/{rest+}": {"auth": "key"}}).apply()
+    paths = ["/admin", "/admin/", "/admin/users", "/a", "/a/", "/admin/health", "/administrator"]
+    for method in "GET", "HEAD":
+        assert [file.call(it, method=method).status for it in paths] == [401] * 5 + [200] * 2
+    preflight = lambda: file.call("/admin", method="OPTIONS", headers=PREFLIGHT)
+    assert preflight().status == 401
+    file.write(cors="backend").apply()
+    assert preflight().status == 200 and file.call("/admin", method="OPTIONS").status == 401
+
+
+def test_the_rate_is_one_bucket_that_strangers_cannot_use_up(file):
+    file.write(auth="key", limits={"rate": "4/hour"}, routes={"/a": {}, "GET /b": {}}).apply()
+    paths, key = ["/", "/a", "/b", "/c"] * 2, file.key("default")
+    assert {file.call(it).status for it in paths} == {401}
+    assert [file.call(it, headers=key).status for it in paths] == [200] * 4 + [429] * 4
+
+
 def test_tokens_alone_with_keys_and_with_scopes(file, issuer):
     routes = {
         "/both": {"auth": "both"},
@@ -128,7 +147,7 @@ def test_a_document_gives_routes_validation_and_reference_pages(file, one, backe
     assert "{{resolve:ssm:/none}} ${AWS::Region}" in page
     assert file.differences() == {}
 
-    assert list(file.write(validate=False).differences()) == ["openapi"]
+    assert list(file.write(validate=False).differences()) == ["validate", "openapi"]
     assert file.apply() and post(b"{}").status == 200
     file.write(routes=routes | {"POST /books": {"validate": True}}).apply()
     assert post(b"{}").status == 400
@@ -159,7 +178,9 @@ def test_limits_attacks_the_cache_and_the_log(file, one):
 
 
 def test_a_secret_comes_from_a_variable_or_a_file_and_shows_nowhere(file, one):
-    file.write(auth="key", backend_credential={"env": "TOKEN"})
+    file.write(
+        auth="key", backend_credential={"env": "TOKEN"}, headers={"request": {"x-a": "constant"}}
+    )
     assert "line 3: backend-credential: the variable TOKEN" in file.run("apply", status=1).stderr
     file.variables["TOKEN"] = "first-secret"
     key = file.apply().key("default")
@@ -167,7 +188,7 @@ def test_a_secret_comes_from_a_variable_or_a_file_and_shows_nowhere(file, one):
     assert received()["authorization"] == ["Bearer first-secret"]
 
     file.variables["TOKEN"] = "second-secret"
-    shown = file.run("diff", status=3).stdout + file.run("apply", "--print-template").stdout
+    shown = file.run("diff", status=3).stdout
     assert "not compared" in file.run("diff", TOKEN="").stderr
     shown += json.dumps(file.apply().applied)
     assert received()["authorization"] == ["Bearer second-secret"]
@@ -175,10 +196,11 @@ def test_a_secret_comes_from_a_variable_or_a_file_and_shows_nowhere(file, one):
     file.write(backend_credential={"file": "token", "header": "X-Token"}).apply()
     assert received()["x-token"] == ["third-secret"] and "authorization" not in received()
 
-    stacks = one.client("cloudformation")
-    for call in stacks.get_template, stacks.describe_stacks, stacks.describe_stack_resource_drifts:
-        shown += str(call(StackName=file.name))
-    shown += str(one.client("cloudtrail").lookup_events()) + one.tail()
+    for words in ["--format=file"], ["live", "--extensions=apigateway"]:
+        shown += one.command("export", file.name, *words).stdout
+    trail = str(one.client("cloudtrail").lookup_events())
+    assert "ApplyService" in trail and "constant" not in trail
+    shown += trail + one.tail()
     assert not any(f"{it}-secret" in shown for it in ("first", "second", "third"))
     assert file.write(backend_credential=None).apply() and "x-token" not in received()
 
@@ -245,10 +267,10 @@ def test_a_domain_name_by_acme_from_files_and_behind_a_proxy(tmp_path, backend):
             self_signed(certificate, file.path.parent / "api.key", "other.example.com")
             assert "is for [other.example.com]" in file.run("apply", status=1).stderr
             file.write(domain={"name": host, "tls": False}).apply()
+            assert acm.list_certificates()["CertificateSummaryList"] == []
             assert (
                 fetch(f"http://{node.address('gateway')}/a", headers={"Host": host}).status == 200
             )
-            assert acm.list_certificates()["CertificateSummaryList"] == []
             assert file.differences() == {}
         finally:
             node.stop()

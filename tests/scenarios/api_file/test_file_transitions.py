@@ -1,13 +1,13 @@
-"""The time between two files: protection never lapses, and unfinished work is completed."""
+"""The time between two files: protection never lapses, and a rollback restores the service."""
 
 import pytest
 
-from api_files import ELSEWHERE, QUICK, ApiFile, Calling, as_user
-from conftest import fetch
-from identities import statement, user
+from api_files import ELSEWHERE, QUICK, ApiFile, Calling
+from conftest import eventually, fetch
 
-VISIBLE = {"SampledRequestsEnabled": False, "CloudWatchMetricsEnabled": False, "MetricName": "a"}
-CLOSED = {"DefaultAction": {"Block": {}}, "VisibilityConfig": VISIBLE, "Scope": "REGIONAL"}
+# A rollout that waits for `turnpike canary promote`.
+HELD = QUICK | {"min-requests": 9999}
+CREDENTIAL = {"env": "TOKEN"}
 
 
 @pytest.fixture
@@ -15,175 +15,115 @@ def file(one, backend, tmp_path):
     return ApiFile(one, tmp_path, backend=f"http://{backend}")
 
 
-def promote(file):
-    assert file.node.command("canary", "promote", file.name, "live").returncode == 0
+def received(file, path="/", **options):
+    """The path and the credential that the backend gets."""
+    echoed = file.call(path, **options).json()
+    headers = {name.lower(): it[0] for name, it in echoed["headers"].items()}
+    return headers["x-origin"], headers.get("authorization")
 
 
-def stack(file):
-    return file.node.client("cloudformation").describe_stacks(StackName=file.name)["Stacks"][0]
-
-
-def is_settled(file):
-    """Whether a further apply leaves even the stack alone."""
-    before = stack(file)["LastUpdatedTime"]
-    return file.differences() == {} and stack(file.apply())["LastUpdatedTime"] == before
-
-
-def another_web_acl(file):
-    waf = file.node.client("wafv2")
-    other = waf.create_web_acl(Name=f"other-{file.name}", **CLOSED)["Summary"]["ARN"]
-    waf.associate_web_acl(WebACLArn=other, ResourceArn=file.stage_arn)
-
-
-def changed_web_acl(file):
-    waf = file.node.client("wafv2")
-    own = next(
-        it for it in waf.list_web_acls(Scope="REGIONAL")["WebACLs"] if it["Name"] == file.name
-    )
-    waf.update_web_acl(**{it: own[it] for it in ("Name", "Id", "LockToken")}, **CLOSED)
-
-
-def closed_throttle(file):
-    closed = {"ThrottlingRateLimit": 0, "ThrottlingBurstLimit": 0}
-    v2 = file.node.client("apigatewayv2")
-    v2.update_stage(ApiId=file.api, StageName="live", DefaultRouteSettings=closed)
-
-
-@pytest.mark.parametrize(
-    "guard, deny",
-    [
-        (another_web_acl, None),
-        (another_web_acl, ELSEWHERE),
-        (changed_web_acl, ELSEWHERE),
-        (closed_throttle, None),
-    ],
-)
-def test_a_guard_that_was_set_by_hand_stays_until_the_file_protects_the_routes(file, guard, deny):
-    routes = {"GET /a": {"auth": "key"}}
-    guard(file.write(deny=deny, rollout=QUICK, routes=routes).apply())
-    file.write(auth="key", routes={"GET /a": {"auth": "none"}})
-    assert "protect them in one apply" in file.run("apply", "--yes", status=1).stderr
-    file.write(routes=routes, stage="next", rollout=None)
-    assert "protect them in one apply" in file.run("apply", "--yes", status=1).stderr
-    file.write(stage=None, rollout=QUICK)
-    with Calling(file.call) as callers:
-        assert (
-            "(may let someone in; changed by hand; after the rollout)"
-            in file.run("apply", "--yes", "--allow-unprotected").stdout
+def test_added_protection_applies_to_both_sides_and_outlasts_a_failed_rollout(file):
+    file.write(rollout=QUICK).apply()
+    file.write(routes={"/admin": {"auth": "key"}}, backend="http://127.0.0.1:1").apply()
+    with Calling(lambda: file.call("/admin/users"), file.call) as callers:
+        eventually(
+            lambda: "rolled-back" in file.command("canary", "status", "--output=json").stdout,
+            pause=0.3,
         )
-        again = file.run("apply", "--yes", "--allow-unprotected")
-        assert "the earlier deployment serves requests that" in again.stdout
-        promote(file)
-        file.apply("--allow-unprotected")
-    assert callers.statuses[0] <= {401, 403, 429}
-    assert file.call(headers=file.key("default")).status == 200 and is_settled(file)
+    assert callers.statuses[0] == {401} and file.call("/admin").status == 401
+    assert file.call("/admin", headers=file.key("default")).status == 200
 
 
-RARE = {"rate": "1/hour"}
+def test_the_rejections_of_added_protection_do_not_fail_a_rollout(file):
+    file.write(rollout=QUICK).apply()
+    key = file.write(auth="key", headers={"response": {"x-version": "2"}}).apply().key("default")
+    with Calling(file.call, lambda: file.call(headers=key)) as callers:
+        assert file.apply("--wait").applied["isLive"]
+    assert callers.statuses == [{401}, {200}]
+
+
+def test_an_opening_waits_for_the_promotion(file, issuer):
+    key = file.write(auth="key", rollout=HELD).apply().key("default")
+    assert file.write(auth="none").apply().call(headers=key).status == 200
+    eventually(lambda: "50.0 %" in file.command("canary", "status").stdout)
+    assert {file.call().status for _ in range(20)} == {401}
+    file.command("canary", "promote")
+    assert file.call().status == 200
+
+    file.write(auth="key").apply()
+    file.write(auth={"jwt": {"issuer": f"{issuer.url}/own", "audience": "a"}})
+    assert "by another kind" in file.run("apply", "--yes", status=1).stderr
 
 
 @pytest.mark.parametrize(
-    "before, is_changed_by_hand",
-    [
-        ({"routes": {"GET /a/{id}": RARE}}, False),
-        ({"routes": {"GET /a/{id}": {"rate": "2/hour"}}}, True),
-        ({"routes": {"/a/{rest+}": RARE}}, False),
-        ({"limits": RARE}, False),
-    ],
+    "before", [{"routes": {"/a/{rest+}": {"rate": "1/hour"}}}, {"limits": {"rate": "1/hour"}}]
 )
-def test_a_request_keeps_its_rate_while_its_route_changes(file, one, before, is_changed_by_hand):
-    v2 = one.client("apigatewayv2")
-    file.write(**before, rollout=QUICK | {"min-requests": 9999}).apply()
-    if is_changed_by_hand:
-        lower = {"GET /a/{id}": {"ThrottlingRateLimit": 0.0001, "ThrottlingBurstLimit": 1}}
-        v2.update_stage(ApiId=file.api, StageName="live", RouteSettings=lower)
-    file.write(limits=None, routes={"GET /a/{name}": RARE}).apply("--allow-unprotected")
+def test_a_request_keeps_its_rate_while_its_route_changes(file, before):
+    file.write(**before, rollout=HELD).apply()
+    file.write(limits=None, routes={"GET /a/{name}": {"rate": "1/hour"}}).apply(
+        "--allow-unprotected"
+    )
     assert [file.call("/a/1").status for _ in range(30)].count(200) <= 2
-    file.write(routes={"GET /a/{name}": {"rate": "2/hour"}}).apply("--allow-unprotected")
-    promote(file)
-    stage = v2.get_stage(ApiId=file.apply("--allow-unprotected").api, StageName="live")
-    assert list(stage["RouteSettings"]) == ["GET /a/{name}"] and is_settled(file)
 
 
-def test_a_rollback_does_not_return_to_a_deployment_whose_guards_are_gone(file, one):
-    file.write(allow=ELSEWHERE).apply().write(allow="off", auth="key").apply()
-    assert one.command("rollback", file.name, "live").returncode == 1
-    assert file.call().status == 401 and is_settled(file)
+def test_a_rollback_restores_the_service_and_keeps_plans_and_rotations(file, backend):
+    def origin(host):
+        url = f"http://{backend.replace('127.0.0.1', host)}"
+        return {"backend": url, "headers": {"request": {"x-origin": host}}}
+
+    file.write(
+        **origin("127.0.0.1"), plans={"a": {}}, backend_credential=CREDENTIAL, deny=ELSEWHERE
+    )
+    for token in ("first", "rotated"):
+        file.variables = {"TOKEN": token}
+        file.apply()
+    file.variables = {"TOKEN": "other"}
+    key = (
+        file.write(**origin("localhost"), plans={"a": {}, "b": {}}, limits={"rate": "1/hour"})
+        .apply()
+        .key("b")
+    )
+    assert received(file, headers=key) == ("localhost", "Bearer other")
+    assert "--allow-unprotected" in file.command("rollback", status=1).stderr
+    file.command("rollback", "--allow-unprotected")
+    assert {received(file, headers=key) for _ in range(3)} == {("127.0.0.1", "Bearer rotated")}
+    assert {"backend", "limits.rate"} <= set(file.differences())
+
+
+def test_each_side_of_a_rollout_and_each_route_has_only_the_credential_of_its_backend(
+    file, backend
+):
+    other = f"http://{backend.replace('127.0.0.1', 'localhost')}"
+    file.variables = {"TOKEN": "old"}
+    file.write(auth="none", backend_credential=CREDENTIAL, headers={"request": {"x-origin": "a"}})
+    file.write(routes={"/other": {"backend": other}}, rollout=HELD).apply()
+    assert received(file, "/other") == ("a", None)
+    file.variables = {"TOKEN": "new"}
+    file.write(backend=other, routes=None, headers={"request": {"x-origin": "b"}}).apply()
+    seen = set()
+    eventually(lambda: seen.add(received(file)) or len(seen) > 1)
+    assert seen == {("a", "Bearer old"), ("b", "Bearer new")}
 
 
 def test_a_domain_name_serves_its_keys_while_the_stage_is_renamed(file):
     name = f"{file.name}.example.com"
     file.write(plans={"a": {}}, domain={"name": name, "tls": False}, rollout=QUICK)
     headers = file.apply().key("a") | {"host": name}
-    changed = file.write(stage="next", cors="https://a.example").run("apply", "--yes", status=1)
+    changed = file.write(stage="next", cache="1s").run("apply", "--yes", status=1)
     assert "a new stage has no rollout" in changed.stderr
     with Calling(
         lambda: fetch(f"http://{file.node.address('gateway')}/", headers=headers)
     ) as callers:
-        file.write(cors=None).apply()
-    assert callers.statuses == [{200}] and is_settled(file)
+        file.write(cache=None).apply()
+    assert callers.statuses == [{200}] and file.differences() == {}
 
 
-def test_a_new_credential_does_not_reach_routes_that_are_about_to_be_protected(file):
-    file.variables = {"TOKEN": "weak"}
-    file.write(auth="none", backend_credential={"env": "TOKEN"}, rollout=QUICK)
-    file.apply().write(auth="key")
-    refusal = file.run("apply", "--yes", status=1, TOKEN="strong").stderr
-    assert "change the credential after the rollout" in refusal
-    assert not file.apply().applied["isLive"]
-
-
-@pytest.mark.parametrize(
-    "before, after",
-    [
-        ({}, {"auth": "key"}),
-        ({}, {"auth": "key", "stage": "next"}),
-        ({"routes": {"/a": {"auth": "key"}}}, {"routes": {"/b": {"auth": "key"}}}),
-        ({"rollout": QUICK}, {"backend": "http://127.0.0.1:1"}),
-    ],
-)
-def test_a_new_credential_reaches_no_route_or_backend_that_the_file_replaces(file, before, after):
-    credential = {"env": "TOKEN"}
-    file.variables = {"TOKEN": "weak"}
-    file.write(auth="none", backend_credential=credential, **before).apply().write(**after)
-    assert "nothing was changed" in file.run("apply", "--yes", status=1, TOKEN="strong").stderr
-    assert b"Bearer weak" in file.call().body
-
-
-def test_a_stored_credential_that_no_deployment_sends_delays_no_change(file):
-    file.variables = {"TOKEN": "weak"}
-    file.write(auth="none", backend_credential={"env": "TOKEN"}).apply()
-    file.write(backend_credential=None).apply()
-    file.variables = {"TOKEN": "strong"}
-    file.write(backend_credential={"env": "TOKEN"}, auth="key", rollout=QUICK).apply()
-    assert not any(b"strong" in file.call().body for _ in range(8))
-
-
-def test_the_next_apply_completes_the_removal_of_a_plan_and_a_portal(file, one):
+def test_the_leader_updates_the_portal_after_the_rollout(file, one):
     portal = {"name": f"Portal {file.name}", "offers": {"a": {}}}
-    plans = file.write(plans={"a": {}, "b": {}}, portal=portal).apply().applied["plans"]
-    file.write(plans={"a": {}}, portal=None)
-    denied = statement(["apigateway:DELETE"], "arn:aws:apigateway:*::/usageplans/*", "Deny")
-    with user(one.client("iam"), f"user-{file.name}", statement(["*"]), denied) as key:
-        file.run("apply", "--yes", status=1, **as_user(key))
-    assert set(file.differences()) == {"plans.b", "portal"}
-    assert is_settled(file.apply())
-    assert plans["b"] not in str(one.client().get_usage_plans(limit=500))
-    assert file.api not in str(one.client("apigatewayv2").list_portal_products())
-
-
-def test_an_update_of_a_stack_that_has_changed_since_it_was_read_fails(file, one):
-    read = (
-        stack(file.apply())["CreationTime"]
-        .isoformat(timespec="milliseconds")
-        .replace("+00:00", "Z")
-    )
-    stacks = one.client("cloudformation")
-    more = {"UnchangedSince": read, "DeploymentMode": "REVERT_DRIFT"}
-    stacks.meta.events.register(
-        "before-call.*.UpdateStack", lambda params, **_: params["body"].update(more)
-    )
-    stacks.update_stack(StackName=file.name, UsePreviousTemplate=True)
-    assert file.differences() == {}
-    with pytest.raises(stacks.exceptions.ClientError, match="after it was read"):
-        stacks.update_stack(StackName=file.name, UsePreviousTemplate=True)
+    file.write(plans={"a": {}}, portal=portal, rollout=HELD).apply()
+    file.write(routes={"GET /added": {}}).apply().command("canary", "promote")
+    eventually(lambda: file.differences() == {}, pause=0.3)
+    v2 = one.client("apigatewayv2")
+    [product] = [it for it in v2.list_portal_products()["Items"] if file.api in str(it)]
+    pages = v2.list_product_rest_endpoint_pages(PortalProductId=product["PortalProductId"])
+    assert "/added" in str(pages)

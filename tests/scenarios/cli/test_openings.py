@@ -192,7 +192,7 @@ def test_the_console_shows_an_opening_and_asks(rest):
             {"limits": {"rate": "9/hour"}},
             {"limits": None},
             {"limits": {"rate": "99/hour"}},
-            "throttle",
+            "lift the rate",
         ),
         (
             {"auth": "none", "routes": {"/a": {"auth": "key"}}},
@@ -204,7 +204,7 @@ def test_the_console_shows_an_opening_and_asks(rest):
             {"routes": {"/{r+}": {"rate": "999/second"}, "/a": {"rate": "9/hour"}}},
             {"routes": {"/{r+}": {"rate": "999/second"}}},
             {"routes": {"/{r+}": {"rate": "999/second"}, "/a": {"rate": "99/hour"}}},
-            "throttle",
+            "lift the rate",
         ),
         (
             {"plans": {"a": {"quota": "9/day"}}},

@@ -79,6 +79,18 @@ def test_the_readme_publishes_a_service_that_needs_nothing_installed(tmp_path, p
     )
 
 
+def test_the_readme_moves_the_imported_api_into_a_file(tmp_path, ports):
+    (tmp_path / "docs").mkdir()
+    (tmp_path / "docs" / "served.md").touch()
+    *service, publish = block("readme_import").splitlines(keepends=True)
+    service.append("curl -sI --retry 30 --retry-connrefused -o /dev/null http://localhost:8000\n")
+    # The import's `curl` command runs after the takeover.
+    steps = [STOP_SERVICES, *service, CALL_IT.format(publish + block("readme_file"))]
+    with quickstart(tmp_path, ports):
+        said = run(replaced("".join([*steps, "turnpike diff shop.yaml\n"]), ports), tmp_path)
+    assert 'href="served.md"' in said and "shop matches the file" in said
+
+
 def test_getting_started_from_top_to_bottom(tmp_path, ports):
     assert block("start_node") == "turnpike quickstart --tls\n"
     steps = [

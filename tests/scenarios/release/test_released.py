@@ -19,6 +19,7 @@ import urllib.parse
 import botocore.response
 import pytest
 
+from api_files import Calling
 from conftest import Echo, Node, eventually, fetch, nodes, plain, refused, replace
 from customers import today
 from portal_accounts import Client
@@ -585,22 +586,36 @@ def test_a_function_url_of_0_4_0_decodes_its_path_or_fails_closed(released):
 
 
 @pytest.mark.parametrize("stored", since("0.5.0"))
-def test_the_api_file_still_manages_its_apis(stored, tmp_path, received):
+def test_the_api_file_takes_over_its_stacks(stored, tmp_path, received):
     added, file = recorded(stored[0], "reads.json")["0.5.0"], tmp_path / "api.yaml"
     file.write_text(added["file"])
     with opened(*stored, tmp_path) as node:
-        for environment in ([], ["--env", "production"]):
-            assert output(node, "diff", file, *environment)["differences"] == []
-
         api, expected = added["rollout"]["api"], added["rollout"]
         rollout = output(node, "canary", "status", api, "live")["rollout"]
         assert rollout["state"] == expected["state"]
         assert rollout["percentTraffic"] == expected["percent"]
         assert output(node, "canary", "promote", api, "live")["rollout"]["state"] == "promoted"
 
+        assert "turnpike apply" in node.command("status").stdout
+        kept = lambda: (
+            node.client().get_usage_plans()["items"],
+            node.client().get_api_keys()["items"],
+        )
+        ids = lambda: [sorted(it["id"] for it in all) for all in kept()]
+        before = ids()
+        for environment, known in [([], added["costs"][0]["api"]), (["--env", "production"], api)]:
+            with Calling(
+                lambda known=known: fetch(node.url(known, "live", "/echo/health"))
+            ) as callers:
+                eventually(lambda: callers.seen[0])
+                applied = output(node, "apply", file, "--yes", *environment)
+            assert (applied["api"], callers.statuses) == (known, [{200}])
+            assert output(node, "diff", file, *environment)["differences"] == []
+        assert ids() == before
+        eventually(lambda: "turnpike apply" not in node.command("status").stdout, pause=0.3)
+
         file.write_text(added["file"].replace("x-tenant: acme", "x-tenant: changed"))
         api = output(node, "apply", file, "--yes")["api"]
-        assert api == added["costs"][0]["api"]
         assert fetch(node.url(api, "live", "/echo/health")).status == 200
         assert received[-1]["x-tenant"] == "changed"
 

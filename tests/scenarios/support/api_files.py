@@ -1,6 +1,7 @@
 """API files, and the commands that take them."""
 
 import collections
+import http.client
 import itertools
 import json
 import threading
@@ -72,6 +73,20 @@ class ApiFile:
     def call(self, path="/", node=None, **options):
         return fetch((node or self.node).url(self.api, self.applied["stage"], path), **options)
 
+    def command(self, *words, status=0):
+        """Runs a command that takes the API's name and its stage."""
+        done = self.node.command(*words, self.name, self.applied["stage"])
+        assert done.returncode == status, done.stdout + done.stderr
+        return done
+
+    def another_web_acl(self):
+        """Gives the stage a web ACL that blocks every request."""
+        waf = self.node.client("wafv2")
+        visible = {"SampledRequestsEnabled": False, "CloudWatchMetricsEnabled": False}
+        closed = {"DefaultAction": {"Block": {}}, "VisibilityConfig": visible | {"MetricName": "a"}}
+        other = waf.create_web_acl(Name=f"other-{self.name}", Scope="REGIONAL", **closed)
+        waf.associate_web_acl(WebACLArn=other["Summary"]["ARN"], ResourceArn=self.stage_arn)
+
     def key(self, plan):
         """The header of a new key in one of the file's plans."""
         done = self.node.command("keys", "create", "ann", "--plan", self.applied["plans"][plan])
@@ -93,7 +108,7 @@ class Calling(Threads):
         while not self.over.wait(0.002):
             try:
                 seen[call().status] += 1
-            except OSError as error:
+            except (OSError, http.client.HTTPException) as error:
                 seen[repr(error)] += 1
 
     @property

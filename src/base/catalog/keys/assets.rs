@@ -55,3 +55,8 @@ pub fn parameter<T>(name: &str) -> Key<T> {
 pub fn parameter_version(name: &str, version: u64) -> Key<Sealed> {
     Key::new(format!("{}/versions/{version}", parameter::<()>(name).as_str()))
 }
+
+/// All versions of a parameter.
+pub fn parameter_versions(name: &str) -> Prefix<Sealed> {
+    Prefix::new(format!("{}/versions/", parameter::<()>(name).as_str()))
+}

@@ -19,6 +19,7 @@ const OF_OPERATION: &[&str] = &[
     "origins",
     "rollouts/",
     "sales/expiries/",
+    "servicework/",
     "stacks/",
     "stackwork/",
     "throttling",
@@ -56,7 +57,7 @@ pub(crate) fn is_setting(key: &str) -> bool {
         key.split('/').collect::<Vec<_>>()[..],
         ["account"]
             | ["acls", "stages", _]
-            | ["balancertags", ..]
+            | ["balancertags" | "servicecredentials", ..]
             | ["domainnames", _, "key" | "truststore"]
             | ["functions", _, "environment" | "invokeconfigs", _]
             | ["parameters", _, "versions", _]

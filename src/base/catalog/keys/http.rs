@@ -21,6 +21,8 @@ keys! {
     vpc_links_v2() -> Prefix<VpcLink> = "vpclinksv2/";
     /// A VPC link of V2.
     vpc_link_v2(id: &VpcLinkId) -> Key<VpcLink> = "vpclinksv2/{id}";
+    /// Everything below an API.
+    api_parts<T>(api: &ApiId) -> Prefix<T> = "apis/{api}/";
     /// The routes of an API.
     routes(api: &ApiId) -> Prefix<Route> = "apis/{api}/routes/";
     /// A route.

@@ -91,6 +91,10 @@
 //! | `apis/{api}/stages/{stage}` | a stage |
 //! | `apis/{api}/flushes/{stage}` | number of flushes of the stage's caches |
 //! | `apis/{api}/mappings/{name}:{base path}` | a copy of the domain name's mapping, indexed by the API |
+//! | `services/{name}` | the resources of a service; its deployments take the place of its API's snapshots |
+//! | `servicecredentials/{api}` | the credentials of its backends, sealed |
+//! | `servicework/{name}` | marks a service whose apply the leader still has to complete |
+//! | `fileowners/{key}` | the service to which a usage plan, domain name, mapping or certificate belongs |
 //! | `rollouts/{api}/{stage}` | the rollouts of a stage, for APIs of both versions |
 //! | `loggroups/{name}` | a log group |
 //! | `loggroups/{name}/streams/{stream}` | a stream that a client has created |
@@ -180,6 +184,7 @@ mod rest;
 mod rollouts;
 mod sales;
 mod secrets;
+mod services;
 mod stacks;
 mod telemetry;
 mod usage;
@@ -205,6 +210,7 @@ pub use rest::*;
 pub use rollouts::*;
 pub use sales::*;
 pub use secrets::*;
+pub use services::*;
 pub use stacks::*;
 pub use telemetry::*;
 pub use usage::*;

@@ -9,7 +9,7 @@ use crate::DataKeyId;
 const DATA_KEYS: &str = "encryption/keys/";
 
 /// The beginnings of the keys of all documents that have secrets.
-pub(crate) const WITH_SECRETS: [&str; 13] = [
+pub(crate) const WITH_SECRETS: [&str; 14] = [
     "acme/accounts/",
     "apikeys/",
     "audit/signer/",
@@ -21,6 +21,7 @@ pub(crate) const WITH_SECRETS: [&str; 13] = [
     "invocations/payloads/",
     "parameters/",
     "sales/secrets/",
+    "servicecredentials/",
     "stacks/",
     "triggers/",
 ];
@@ -48,7 +49,7 @@ pub(crate) fn sealed(key: &str) -> Option<Key<Sealed>> {
         | ["audit", "signer", "key"]
         | ["functions", _, "environment", _]
         | ["invocations", "payloads", _, _]
-        | ["triggers", _]
+        | ["servicecredentials" | "triggers", _]
         | ["parameters", _, "versions", _]
         | ["sales", "secrets", _, _]
         | ["stacks", _, "sealed", _, _]
@@ -125,6 +126,7 @@ mod tests {
             (queued_payloads("1").key("r").as_str(), true),
             (portal_secret("p", "webhook").as_str(), true),
             (triggers().key("t").as_str(), true),
+            (service_credentials(&turnpike_model::id::ApiId::new("a")).as_str(), true),
         ] {
             assert_eq!(sealed(key).is_some(), expected, "{key}");
             assert_eq!(has_secret(key), expected || key.starts_with("apikeys/"), "{key}");

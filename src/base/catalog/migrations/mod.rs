@@ -17,6 +17,7 @@
 
 mod caches;
 mod evidence;
+mod file_stacks;
 mod kinds;
 mod pools;
 pub mod quota_tokens;
@@ -41,6 +42,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 pub use evidence::Evidence;
+pub use file_stacks::FileStack;
 use kinds::Kind;
 pub(crate) use reading::KnownOrigins;
 pub use routes::before_the_upgrade;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use ipnet::IpNet;
 use serde_json::Value;
 
-use super::{AccessTable, ApiOpening, CorsMember, contains, policy};
+use super::{AccessTable, ApiOpening, CorsMember, RouteAccess, RoutePattern, contains, policy};
 use crate::connection::STREAM_LIFETIME_TAG;
 use crate::http::{Cors, FEATURES_TAG, TRANSFER_MODE_TAG};
 use crate::key_sources::KEY_SOURCES_TAG;
@@ -35,8 +35,6 @@ pub struct ApiAccess {
     pub checks_host: bool,
     /// Whether the authorizer names the API key, and not the caller.
     pub takes_key_from_authorizer: bool,
-    /// Whether the backend gets a stored credential with each request.
-    pub sends_credential: bool,
     /// The rules for addresses and attacks.
     pub firewall: FirewallRules,
     /// The API's settings in tags whose effect on access is unknown.
@@ -68,7 +66,8 @@ impl ApiAccess {
                 CORS_TAG => access.cors = Cors::for_origins(value.split_whitespace()),
                 PREFLIGHTS_TAG => access.has_open_preflights = value == PREFLIGHTS_OPEN,
                 PATHS_TAG => access.has_literal_paths = value == LITERAL,
-                CREDENTIAL_TAG => access.sends_credential = true,
+                // Each route has this setting.
+                CREDENTIAL_TAG => {}
                 // These change how a request is served, but not whose request is.
                 BACKEND_HOST_TAG | FEATURES_TAG | KEY_SOURCES_TAG | MAX_REQUEST_TAG
                 | STREAM_LIFETIME_TAG | TIMEOUT_TAG | TRANSFER_MODE_TAG | TRANSPARENT_TAG => {}
@@ -91,7 +90,6 @@ pub(super) fn openings(table: &AccessTable, earlier: &AccessTable) -> Vec<ApiOpe
         is_private,
         checks_host,
         takes_key_from_authorizer,
-        sends_credential,
         firewall,
         other_tags,
     } = &table.api;
@@ -100,7 +98,13 @@ pub(super) fn openings(table: &AccessTable, earlier: &AccessTable) -> Vec<ApiOpe
     let had_keyed_preflights = !before.has_open_preflights
         && keyed().any(|(pattern, _)| matches!(pattern.verb, Verb::Any | Verb::Options));
     let moves_key = *takes_key_from_authorizer != before.takes_key_from_authorizer;
-    let has_open_route = table.routes.values().any(|route| route.callers.is_open());
+    let had_credential = earlier.routes.values().any(|route| route.sends_credential);
+    // A route that loses its protection is an opening of its own.
+    let gains_credential = |(pattern, route): (&RoutePattern, &RouteAccess)| {
+        route.sends_credential
+            && route.callers.is_open()
+            && !earlier.routes.get(pattern).map_or(had_credential, |it| it.sends_credential)
+    };
     let all = [
         (ApiOpening::Policy, has_wider_policy(policy.as_ref(), earlier)),
         (ApiOpening::Preflights, *has_open_preflights && had_keyed_preflights),
@@ -112,7 +116,7 @@ pub(super) fn openings(table: &AccessTable, earlier: &AccessTable) -> Vec<ApiOpe
         (ApiOpening::PrivateEndpoint, before.is_private && !is_private),
         (ApiOpening::HostCheck, before.checks_host && !checks_host),
         (ApiOpening::KeySource, moves_key && keyed().next().is_some()),
-        (ApiOpening::Credential, *sends_credential && !before.sends_credential && has_open_route),
+        (ApiOpening::Credential, table.routes.iter().any(gains_credential)),
     ];
     let mut found = chosen(all);
     found.extend(wider_cors(cors, &before.cors).into_iter().map(ApiOpening::Cors));
@@ -151,13 +155,7 @@ fn wider_cors(cors: &Cors, before: &Cors) -> Vec<CorsMember> {
         max_age: _,
     } = cors;
     let has_more = |new: &Option<Vec<String>>, old: &Option<Vec<String>>| {
-        let is_known = |item: &String| {
-            old.iter().flatten().any(|known| match known.strip_suffix('*') {
-                Some(start) => item.starts_with(start),
-                None => item.eq_ignore_ascii_case(known),
-            })
-        };
-        !new.iter().flatten().all(is_known)
+        !new.iter().flatten().all(|item| Cors::includes(old, item))
     };
     let has_origins = has_more(allow_origins, &None);
     // The origins say enough about a configuration that is added as a whole.

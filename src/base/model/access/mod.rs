@@ -18,17 +18,16 @@ mod snapshots;
 mod tests;
 mod throttles;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 
 use ipnet::IpNet;
 
 use crate::work;
 pub use api::{ApiAccess, FirewallRules};
 pub use opening::{ApiOpening, CorsMember, Opening, RouteOpening, refusal};
-pub use pattern::RoutePattern;
+pub use pattern::{RoutePattern, with_head};
 pub use route::{AuthorizerCheck, Callers, RouteAccess};
-use router::PatternRouter;
-pub use router::Routing;
+pub use router::{PatternRouter, Routing};
 pub use throttles::{RateHolder, RateLimit};
 
 /// Maximum number of openings of routes that a comparison looks for.
@@ -55,7 +54,7 @@ impl AccessTable {
     /// had a protected route.
     pub fn openings(&self, before: &Self) -> Vec<Opening> {
         let mut found: Vec<_> = api::openings(self, before).into_iter().map(Opening::Api).collect();
-        let (ours, theirs) = (PatternRouter::new(self), PatternRouter::new(before));
+        let (ours, theirs) = (self.router(), before.router());
         let had_protection = before.routes.values().any(|route| !route.callers.is_open());
         for (pattern, route) in &self.routes {
             let earlier = theirs.overlapping(pattern);
@@ -82,18 +81,46 @@ impl AccessTable {
                 found.push(Opening::NewRoute(route.key.clone()));
             }
         }
+        // A route for `GET` is compared again as the route for `HEAD`.
+        let mut seen = HashSet::new();
+        found.retain(|opening| seen.insert(opening.clone()));
         found
+    }
+
+    /// The table of a transparent API, in which `GET` includes `HEAD`.
+    #[must_use]
+    pub fn with_head(self) -> Self {
+        Self { routes: with_head(&self.routes), ..self }
+    }
+
+    fn router(&self) -> PatternRouter<'_, RouteAccess> {
+        PatternRouter::new(self.routing, &self.routes)
     }
 
     /// Whether this table has a route for a request for which `other` has none.
     pub fn routes_more_than(&self, other: &Self) -> bool {
-        let (ours, theirs) = (PatternRouter::new(self), PatternRouter::new(other));
+        let (ours, theirs) = (self.router(), other.router());
         self.routes.keys().any(|pattern| ours.takes_from(pattern, &theirs, None))
+    }
+}
+
+/// A set of addresses.
+pub(crate) struct Networks(Vec<IpNet>);
+
+impl Networks {
+    pub(crate) fn new<'a>(blocks: impl IntoIterator<Item = &'a IpNet>) -> Self {
+        // The result is sorted, and has no overlaps.
+        Self(IpNet::aggregate(&blocks.into_iter().copied().collect()))
+    }
+
+    pub(crate) fn contains(&self, block: &IpNet) -> bool {
+        let after = self.0.partition_point(|known| known.network() <= block.network());
+        self.0[..after].last().is_some_and(|known| known.contains(block))
     }
 }
 
 /// Whether the `outer` networks have all addresses of the `inner` ones.
 fn contains(outer: &[IpNet], inner: &[IpNet]) -> bool {
-    let outer = IpNet::aggregate(&outer.to_vec());
-    inner.iter().all(|network| outer.iter().any(|known| known.contains(network)))
+    let outer = Networks::new(outer);
+    inner.iter().all(|network| outer.contains(network))
 }

@@ -131,6 +131,7 @@ impl fmt::Display for Opening {
             RouteOpening::Rate(RateHolder::Plan(id)) => {
                 write!(f, "lift the throttle of {from} in the usage plan {id}")
             }
+            RouteOpening::Rate(RateHolder::File) => write!(f, "lift the rate of {from}"),
         }?;
         if from == to { Ok(()) } else { write!(f, ", for the requests that go to {to}") }
     }

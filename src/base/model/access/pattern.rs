@@ -1,7 +1,10 @@
 //! The requests that a route matches.
 
 use std::cmp::Ordering;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+
+use serde::{Deserialize, Serialize};
 
 use crate::http::RouteKey;
 use crate::rest::{PathPart, Verb};
@@ -10,7 +13,8 @@ use crate::rest::{PathPart, Verb};
 const UNKNOWN_SEGMENT: &str = "{";
 
 /// A route's method and path, in the form of [`RouteKey::as_method`].
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "String", into = "String")]
 pub struct RoutePattern {
     /// The method, or `ANY`.
     pub verb: Verb,
@@ -47,19 +51,53 @@ impl RoutePattern {
         segments.collect()
     }
 
-    fn is_greedy(&self) -> bool {
+    /// The two patterns that together match all requests.
+    pub fn all_paths() -> [Self; 2] {
+        ["ANY /", "ANY /{proxy+}"].map(Self::of_key)
+    }
+
+    /// Whether the path ends with a variable that takes any number of segments.
+    pub fn is_greedy(&self) -> bool {
         matches!(self.segments().last(), Some(Segment::All | Segment::Rest))
+    }
+
+    /// The key without the names of its variables. It is equal for patterns that [are the same](Self::is_same).
+    pub fn shape(&self) -> String {
+        crate::cost::shape(self.verb, &self.path)
+    }
+
+    /// The pattern of the requests that match both of two overlapping patterns.
+    pub fn intersection(&self, other: &Self) -> Self {
+        let [own, others] = [self, other].map(|it| Vec::from_iter(it.path.split('/').skip(1)));
+        let part = |at: usize| {
+            let both = [&own, &others].map(|parts| parts.get(at).copied());
+            let (_, part) = both.into_iter().flatten().enumerate().min_by_key(|(side, it)| {
+                match PathPart::parse(it) {
+                    PathPart::Literal(_) => (0, *side),
+                    PathPart::Variable(_) => (1, *side),
+                    PathPart::Greedy(_) => (2, *side),
+                }
+            })?;
+            Some(format!("/{part}"))
+        };
+        let verb = if self.verb == Verb::Any { other.verb } else { self.verb };
+        Self { verb, path: (0..).map_while(part).collect() }
     }
 
     /// Whether two patterns differ at most in the names of their variables.
     pub fn is_same(&self, other: &Self) -> bool {
-        self.verb == other.verb && PathPart::is_same_path(&self.path, &other.path)
+        self.verb == other.verb && self.has_path_of(other)
+    }
+
+    /// Whether the paths of two patterns differ at most in the names of their variables.
+    pub fn has_path_of(&self, other: &Self) -> bool {
+        PathPart::is_same_path(&self.path, &other.path)
     }
 
     /// Whether this pattern is meant for another one too: it has the same path, or ends with
     /// `{name+}`. `/users/{id}` covers `/users/export`, but is not meant for it.
     pub fn includes(&self, other: &Self) -> bool {
-        self.covers(other) && (self.is_greedy() || PathPart::is_same_path(&self.path, &other.path))
+        self.covers(other) && (self.is_greedy() || self.has_path_of(other))
     }
 
     /// Whether this pattern matches all requests that another one matches.
@@ -135,6 +173,28 @@ impl RoutePattern {
     /// The path as it follows the backend's URL in an integration.
     pub fn backend_path(&self) -> String {
         self.path.replace("+}", "}")
+    }
+}
+
+/// Adds a copy of each route for `GET` as the route for `HEAD`, unless its path has one.
+pub fn with_head<T: Clone>(routes: &BTreeMap<RoutePattern, T>) -> BTreeMap<RoutePattern, T> {
+    let known: BTreeSet<_> =
+        routes.keys().filter(|it| it.verb == Verb::Head).map(RoutePattern::shape).collect();
+    let copies = routes.iter().filter(|(it, _)| it.verb == Verb::Get).map(|(pattern, route)| {
+        (RoutePattern { verb: Verb::Head, path: pattern.path.clone() }, route.clone())
+    });
+    copies.filter(|(it, _)| !known.contains(&it.shape())).chain(routes.clone()).collect()
+}
+
+impl From<String> for RoutePattern {
+    fn from(key: String) -> Self {
+        Self::of_key(&key)
+    }
+}
+
+impl From<RoutePattern> for String {
+    fn from(pattern: RoutePattern) -> Self {
+        pattern.to_string()
     }
 }
 

@@ -33,6 +33,8 @@ pub struct RouteAccess {
     pub from_caller: BTreeSet<String>,
     /// Whether the backend gets all other inputs from the caller.
     pub is_proxy: bool,
+    /// Whether the backend gets a stored credential with each request.
+    pub sends_credential: bool,
     /// The throttles that the route's requests pass.
     pub rates: BTreeMap<RateHolder, RateLimit>,
 }
@@ -77,12 +79,15 @@ impl RouteAccess {
             let is_callers = OF_CALLER.iter().any(|part| source.contains(part));
             if is_callers { &mut from_caller } else { &mut replaced }.extend(input);
         }
-        Self { key, callers, replaced, from_caller, is_proxy: true, rates: BTreeMap::new() }
+        let (is_proxy, sends_credential, rates) = (true, false, BTreeMap::new());
+        Self { key, callers, replaced, from_caller, is_proxy, sends_credential, rates }
     }
 
     /// The ways in which this route may admit a request that `before` rejects.
     pub(super) fn openings(&self, before: &Self) -> Vec<RouteOpening> {
-        let Self { key: _, callers, replaced, from_caller, is_proxy, rates } = self;
+        // The credential is an opening of the whole API, because it also concerns new routes.
+        let Self { key: _, callers, replaced, from_caller, is_proxy, sends_credential: _, rates } =
+            self;
         let mut found = callers.openings(&before.callers);
         // Without a mapping, a proxy passes on the caller's header or query parameter.
         let is_callers =

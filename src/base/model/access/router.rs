@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use super::RoutePattern;
 use super::pattern::Segment;
-use super::{AccessTable, RouteAccess, RoutePattern};
 
 /// How an API chooses between the routes that match a request.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -15,28 +15,34 @@ pub enum Routing {
     GreedyLast,
 }
 
-type Route<'a> = (&'a RoutePattern, &'a RouteAccess);
+type Route<'a, T> = (&'a RoutePattern, &'a T);
 
-/// The routes of a table, indexed so that a comparison need not look at every pair of routes.
-pub(super) struct PatternRouter<'a> {
+/// Routes, indexed so that a comparison need not look at every pair of routes.
+pub struct PatternRouter<'a, T> {
     routing: Routing,
-    root: Branch<'a>,
+    root: Branch<'a, T>,
     /// The highest number of segments of a route.
     depth: usize,
 }
 
-#[derive(Default)]
-struct Branch<'a> {
+struct Branch<'a, T> {
     /// The routes whose paths end here, or continue with a greedy variable.
-    routes: Vec<Route<'a>>,
+    routes: Vec<Route<'a, T>>,
     /// The branch of each literal segment. `None` stands for a variable.
-    below: BTreeMap<Option<&'a str>, Branch<'a>>,
+    below: BTreeMap<Option<&'a str>, Branch<'a, T>>,
 }
 
-impl<'a> PatternRouter<'a> {
-    pub(super) fn new(table: &'a AccessTable) -> Self {
+impl<T> Default for Branch<'_, T> {
+    fn default() -> Self {
+        Self { routes: Vec::new(), below: BTreeMap::new() }
+    }
+}
+
+impl<'a, T> PatternRouter<'a, T> {
+    /// Indexes routes, each with a value.
+    pub fn new(routing: Routing, routes: impl IntoIterator<Item = Route<'a, T>>) -> Self {
         let (mut root, mut depth) = (Branch::default(), 0);
-        for (pattern, route) in &table.routes {
+        for (pattern, route) in routes {
             let segments = pattern.segments();
             depth = depth.max(segments.len());
             let mut branch = &mut root;
@@ -50,16 +56,16 @@ impl<'a> PatternRouter<'a> {
             }
             branch.routes.push((pattern, route));
         }
-        Self { routing: table.routing, root, depth }
+        Self { routing, root, depth }
     }
 
     /// The routes that match some request of a pattern.
-    pub(super) fn overlapping(&self, pattern: &RoutePattern) -> Vec<Route<'a>> {
+    pub fn overlapping(&self, pattern: &RoutePattern) -> Vec<Route<'a, T>> {
         let segments = pattern.segments();
         let mut found = Vec::new();
         let mut pending = vec![(&self.root, 0)];
         while let Some((branch, at)) = pending.pop() {
-            found.extend(branch.routes.iter().filter(|(own, _)| own.overlaps(pattern)));
+            found.extend(branch.routes.iter().copied().filter(|(own, _)| own.overlaps(pattern)));
             let below: &BTreeMap<Option<&str>, _> = &branch.below;
             match segments.get(at) {
                 None => {}
@@ -76,10 +82,10 @@ impl<'a> PatternRouter<'a> {
         found
     }
 
-    /// The route that gets a request.
-    fn route_of(&self, request: &RoutePattern) -> Option<&'a RoutePattern> {
-        let matching = self.overlapping(request).into_iter().map(|(pattern, _)| pattern);
-        matching.filter(|pattern| pattern.covers(request)).max_by_key(|pattern| {
+    /// The route that gets a request, or the least specific requests of a pattern.
+    pub fn route_of(&self, request: &RoutePattern) -> Option<Route<'a, T>> {
+        let matching = self.overlapping(request).into_iter();
+        matching.filter(|(pattern, _)| pattern.covers(request)).max_by_key(|(pattern, _)| {
             let (is_full, ranks, has_verb) = pattern.precedence();
             (is_full && self.routing == Routing::GreedyLast, ranks, has_verb)
         })
@@ -90,14 +96,14 @@ impl<'a> PatternRouter<'a> {
     pub(super) fn takes_from(
         &self,
         own: &RoutePattern,
-        other: &PatternRouter<'_>,
+        other: &PatternRouter<'_, T>,
         theirs: Option<&RoutePattern>,
     ) -> bool {
         let requests = own.shared_requests(theirs.unwrap_or(own), self.depth.max(other.depth));
         requests.iter().any(|request| {
-            self.route_of(request).is_some_and(|found| found.is_same(own))
+            self.route_of(request).is_some_and(|(found, _)| found.is_same(own))
                 && match (other.route_of(request), theirs) {
-                    (Some(found), Some(theirs)) => found.is_same(theirs),
+                    (Some((found, _)), Some(theirs)) => found.is_same(theirs),
                     (found, theirs) => found.is_none() && theirs.is_none(),
                 }
         })

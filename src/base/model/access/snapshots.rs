@@ -12,6 +12,7 @@ use crate::rest::{
     IntegrationType, JwtIssuer, Method, RestApi, Strings, Verb,
 };
 use crate::tags::TagHolder;
+use crate::transparent::Transparency;
 
 /// The route of a WebSocket API that admits connections.
 const CONNECT: &str = "$connect";
@@ -72,6 +73,9 @@ impl AccessTable {
     pub fn of_v2(snapshot: &http::Snapshot) -> Self {
         let http::Snapshot { api, routes, integrations, authorizers, closures: _, models: _ } =
             snapshot;
+        let transparency = Transparency::of(&api.tags).filter(|_| api.protocol == Protocol::Http);
+        let sends_credential =
+            transparency.as_ref().is_some_and(|it| it.credential_header.is_some());
         let integrations: HashMap<_, _> =
             integrations.iter().map(|it| (&it.integration.id, &it.integration)).collect();
         let authorizers: HashMap<_, _> =
@@ -96,17 +100,15 @@ impl AccessTable {
             let callers =
                 callers(*api_key_required, authorization.as_rest(), found, authorization_scopes);
             let integration = target.as_ref().and_then(|id| integrations.get(id));
-            route(
-                key.clone(),
-                callers,
-                integration.map(|it| (it.kind, it.request_parameters.as_ref())),
-            )
+            let integration = integration.map(|it| (it.kind, it.request_parameters.as_ref()));
+            RouteAccess { sends_credential, ..route(key.clone(), callers, integration) }
         });
         let routes = match api.protocol {
             Protocol::Http => routes.map(|it| (RoutePattern::of_key(&it.key), it)).collect(),
             Protocol::WebSocket => of_websocket(routes.collect()).collect(),
         };
-        Self { routing: Routing::GreedyLast, routes, api: of_v2_api(api) }
+        let table = Self { routing: Routing::GreedyLast, routes, api: of_v2_api(api) };
+        if transparency.is_some() { table.with_head() } else { table }
     }
 }
 
@@ -236,6 +238,7 @@ fn of_v2_api(api: &http::Api) -> ApiAccess {
         disable_schema_validation: _,
         ip_address_type: _,
         region: _,
+        file: _,
     } = api;
     ApiAccess {
         cors: cors.clone().unwrap_or_default(),

@@ -13,6 +13,8 @@ pub enum RateHolder {
     Stage(String),
     /// The usage plan with this ID.
     Plan(String),
+    /// A service's file.
+    File,
 }
 
 /// The settings of a token bucket.
@@ -34,7 +36,7 @@ impl RateLimit {
 
     /// A stage's limit. Every setting of a method has the account's default at AWS, even if it was
     /// only made for logs, so that value is no guard.
-    fn of_stage(per_second: Option<f64>, burst: Option<i64>) -> Option<Self> {
+    pub(crate) fn of_stage(per_second: Option<f64>, burst: Option<i64>) -> Option<Self> {
         let AccountThrottle { rate_limit, burst_limit } = AccountThrottle::AWS;
         let default = Self { per_second: rate_limit, burst: burst_limit.into() };
         let per_second = per_second.unwrap_or(default.per_second);
@@ -42,7 +44,8 @@ impl RateLimit {
         (limit != default && limit.per_second >= 0.0 && limit.burst >= 0).then_some(limit)
     }
 
-    fn of_plan(throttle: &Throttle) -> Option<Self> {
+    /// A usage plan's limit.
+    pub fn of_plan(throttle: &Throttle) -> Option<Self> {
         let per_second = throttle.rate_limit.filter(|rate| *rate >= 0.0)?;
         let burst = throttle.burst_limit.filter(|burst| *burst >= 0);
         Some(Self { per_second, burst: burst.unwrap_or(per_second.ceil() as i64) })

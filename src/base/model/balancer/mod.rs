@@ -22,6 +22,6 @@ pub use pattern::Pattern;
 pub use pool_settings::{POOL_TAG_PREFIX, PoolSettings};
 pub use status::{TargetReason, TargetState, TargetStatus};
 pub use target_group::{
-    Algorithm, GrpcCodes, HealthCheck, Matcher, Protocol, ProtocolVersion, Stickiness, Target,
-    TargetGroup, TargetTrust, TargetType, attribute,
+    Algorithm, GrpcCodes, HealthCheck, Matcher, PoolOwner, Protocol, ProtocolVersion, Stickiness,
+    Target, TargetGroup, TargetTrust, TargetType, attribute,
 };

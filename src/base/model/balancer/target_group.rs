@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::id::ApiId;
 use crate::rest::{Strings, spelled};
 use crate::tags::{APPLY_TAG, VERIFY_TAG};
 
@@ -158,6 +159,18 @@ pub struct TargetGroup {
     /// Whether certificates are verified unless a tag says otherwise.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub verifies_by_default: bool,
+    /// Set if the group is a service's pool, which needs no load balancer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub owner: Option<PoolOwner>,
+}
+
+/// The service that has a target group as its pool.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct PoolOwner {
+    /// The service's API.
+    pub api: ApiId,
+    /// The host and the port of each target in the file, including those that are drained.
+    pub listed: Vec<(String, u16)>,
 }
 
 impl TargetGroup {
@@ -165,6 +178,8 @@ impl TargetGroup {
     pub fn trust(&self, tags: &Strings) -> TargetTrust {
         match tags.get(VERIFY_TAG).map(String::as_str) {
             _ if !self.protocol.is_secure() => TargetTrust::AsAtAws,
+            _ if self.owner.is_some() && self.verifies_by_default => TargetTrust::Verified,
+            _ if self.owner.is_some() => TargetTrust::Unverified,
             Some("off") => TargetTrust::Unverified,
             None if !self.verifies_by_default && !tags.contains_key(APPLY_TAG) => {
                 TargetTrust::AsAtAws
@@ -287,6 +302,11 @@ pub struct Matcher(String, Vec<RangeInclusive<u16>>);
 impl Matcher {
     /// Maximum length of the text, in bytes.
     const MAX_LENGTH: usize = 256;
+
+    /// The set of the statuses in a range.
+    pub(crate) fn of_range(range: RangeInclusive<u16>) -> Self {
+        Self(format!("{}-{}", range.start(), range.end()), vec![range])
+    }
 
     /// Returns `true` if the set contains `status`.
     pub fn matches(&self, status: u16) -> bool {

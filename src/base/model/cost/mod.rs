@@ -5,6 +5,8 @@ mod path;
 use std::collections::BTreeMap;
 use std::fmt;
 
+use serde::{Deserialize, Serialize};
+
 use crate::http::RouteKey;
 use crate::rest::{PathPart, Strings, Verb};
 use crate::text::is_alphanumeric_or;
@@ -20,7 +22,8 @@ pub const MAX_COSTS: usize = 300;
 pub const MAX_PATHS: usize = 8;
 
 /// The number of units that a request to a route costs.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
 pub enum Cost {
     /// Each request costs this amount.
     Fixed(u64),
@@ -152,6 +155,20 @@ impl fmt::Display for Cost {
     }
 }
 
+impl TryFrom<String> for Cost {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        Self::parse(&text)
+    }
+}
+
+impl From<Cost> for String {
+    fn from(cost: Cost) -> Self {
+        cost.to_string()
+    }
+}
+
 /// The costs in the tags of an API.
 #[derive(Default)]
 pub struct Costs(BTreeMap<String, (String, Cost)>);
@@ -195,7 +212,7 @@ pub fn cost_tags(tags: &Strings) -> impl Iterator<Item = (&str, &str)> {
 }
 
 /// A route's key without the names of its variables, so that renaming one keeps the cost.
-fn shape(verb: Verb, path: &str) -> String {
+pub(crate) fn shape(verb: Verb, path: &str) -> String {
     let parts = path.split('/').filter(|part| !part.is_empty());
     parts.fold(verb.to_string(), |shape, part| match PathPart::parse(part) {
         PathPart::Literal(text) => shape + "/" + text,

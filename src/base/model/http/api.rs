@@ -2,9 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Cors, Integration};
+use super::{Cors, Integration, Protocol};
 use crate::id::{ApiId, is_url_id};
-use crate::rest::{IpAddressType, Strings, TransferMode, spelled};
+use crate::rest::{IpAddressType, Strings, TransferMode};
+use crate::transparent::is_transparent;
 
 /// The tag of an HTTP API that sets the default transfer mode of its `HTTP_PROXY` integrations.
 /// AWS's clients can set a tag, but do not know an integration's own member.
@@ -43,9 +44,22 @@ pub struct Api {
     /// The CORS configuration of an HTTP API.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cors: Option<Cors>,
+    /// If the API is a service, the name of its file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub file: Option<String>,
 }
 
 impl Api {
+    /// Whether the API passes messages on as a reverse proxy does.
+    pub fn is_transparent(&self) -> bool {
+        self.file.is_some() || (self.protocol == Protocol::Http && is_transparent(&self.tags))
+    }
+
+    /// The owner of the API, if it is a service.
+    pub fn owner(&self) -> Option<FileOwner> {
+        Some(FileOwner { service: self.name.clone(), file: self.file.clone()? })
+    }
+
     /// The transfer mode of an HTTP API's integration, if it or the API's tag has one.
     pub fn transfer_mode_of(&self, integration: &Integration) -> Option<TransferMode> {
         let of_tag = || TransferMode::parse(self.tags.get(TRANSFER_MODE_TAG)?);
@@ -56,12 +70,22 @@ impl Api {
     }
 }
 
-spelled!(
-    /// The protocol of an API.
-    Protocol {
-        /// WebSocket.
-        WebSocket = "WEBSOCKET",
-        /// HTTP.
-        Http = "HTTP",
+/// The service to which a resource belongs.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct FileOwner {
+    /// The service's name.
+    pub service: String,
+    /// The name of the file from which the service was last applied.
+    pub file: String,
+}
+
+impl FileOwner {
+    /// The error for a call that would change the resource.
+    pub fn refusal(&self) -> String {
+        let Self { service, file } = self;
+        format!(
+            "The file {file} manages the service {service}, so this call cannot change it. Edit the \
+             file and run `turnpike apply`, or remove the service with `turnpike delete {service}`."
+        )
     }
-);
+}

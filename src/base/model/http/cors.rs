@@ -37,6 +37,14 @@ impl Cors {
         }
     }
 
+    /// Whether one of the configuration's lists has an item, or a wildcard for it.
+    pub(crate) fn includes(list: &Option<Vec<String>>, item: &str) -> bool {
+        list.iter().flatten().any(|known| match known.strip_suffix('*') {
+            Some(start) => item.starts_with(start),
+            None => item.eq_ignore_ascii_case(known),
+        })
+    }
+
     /// Whether a string is an origin or a wildcard. A wildcard stands for a whole host.
     pub fn is_origin(origin: &str) -> bool {
         let is_plain = |text: &str| {

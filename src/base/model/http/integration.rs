@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::Subtype;
+use super::{Protocol, Subtype};
 use crate::id::{IntegrationId, IntegrationResponseId};
 use crate::rest::{
-    ConnectionType, ContentHandling, IntegrationType, Passthrough, Strings, TransferMode,
+    ConnectionType, ContentHandling, DEFAULT_HTTP_TIMEOUT, DEFAULT_TIMEOUT, IntegrationType,
+    Passthrough, Strings, TransferMode,
 };
 
 /// An integration.
@@ -79,6 +80,35 @@ pub struct IntegrationResponse {
 }
 
 impl Integration {
+    /// An integration with all defaults.
+    pub fn new(id: IntegrationId, protocol: Protocol) -> Self {
+        Self {
+            id,
+            kind: IntegrationType::Mock,
+            description: None,
+            method: None,
+            uri: None,
+            connection_type: ConnectionType::Internet,
+            connection_id: None,
+            credentials: None,
+            payload_format_version: "1.0".to_owned(),
+            request_parameters: None,
+            request_templates: None,
+            template_selection_expression: None,
+            passthrough: Passthrough::WhenNoMatch,
+            content_handling: None,
+            timeout_millis: match protocol {
+                Protocol::Http => DEFAULT_HTTP_TIMEOUT,
+                Protocol::WebSocket => DEFAULT_TIMEOUT,
+            },
+            server_name_to_verify: None,
+            subtype: None,
+            response_parameters: None,
+            transfer_mode: None,
+            is_managed: false,
+        }
+    }
+
     /// Returns `true` if an HTTP API can stream the responses of this type of integration.
     pub fn can_stream(&self) -> bool {
         self.kind == IntegrationType::HttpProxy

@@ -1,5 +1,7 @@
 //! What REST APIs have at AWS and HTTP APIs don't, and the tags that ask for it.
 
+use serde::{Deserialize, Serialize};
+
 use crate::rest::{Strings, spelled};
 
 /// The tag of an HTTP API that names its [`RestFeature`]s, with spaces between them.
@@ -32,7 +34,7 @@ impl RestFeature {
 }
 
 /// How a stage caches responses to `GET`.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ResponseCache {
     /// For how long, in seconds.
     pub ttl: u32,

@@ -32,11 +32,48 @@ impl<'a> RouteKey<'a> {
         }
     }
 
+    /// The part of a URI that precedes the route's path. Returns `None` if the URI has another path.
+    pub fn base_in(self, uri: &str) -> Option<&str> {
+        let Self::Path(_, path) = self else { return Some(uri) };
+        let whole = uri.strip_suffix('/').unwrap_or(uri);
+        let base = match path {
+            // Without a trailing slash, a URI with a path names one resource.
+            "/" => (uri.ends_with('/') || uri.matches('/').count() == 2).then_some(whole),
+            _ => [path, &path.replace("+}", "}")]
+                .into_iter()
+                .find_map(|path| whole.strip_suffix(path.trim_end_matches('/'))),
+        };
+        base.filter(|base| base.contains("://") && !base.contains('?'))
+    }
+
     /// The key of a route or a method. This reverses [`RouteKey::as_method`].
     pub fn of_method(verb: Verb, path: &str) -> String {
         match RouteKey::Default.as_method() == (verb, path) {
             true => DEFAULT.to_owned(),
             false => format!("{verb} {path}"),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_uri_that_ends_with_the_routes_path_has_a_base() {
+        for (route, uri, expected) in [
+            ("$default", "http://b/v1", Some("http://b/v1")),
+            ("ANY /", "http://b", Some("http://b")),
+            ("ANY /", "http://b/v1/", Some("http://b/v1")),
+            ("ANY /", "http://b/index.html", None),
+            ("ANY /{proxy+}", "http://b/v1/{proxy}", Some("http://b/v1")),
+            ("ANY /{proxy+}", "http://b/{proxy+}", Some("http://b")),
+            ("GET /items/{id}", "http://b/items/{id}/", Some("http://b")),
+            ("GET /items/{id}", "http://b/things/{id}", None),
+            ("GET /items", "http://b/?path=/items", None),
+            ("GET /b", "http://b", None),
+        ] {
+            assert_eq!(RouteKey::parse(route).unwrap().base_in(uri), expected, "{route} {uri}");
         }
     }
 }

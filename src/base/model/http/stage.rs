@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{CACHE_TAG, ResponseCache, RouteKey};
 use crate::id::{DeploymentId, StageName};
-use crate::rest::{AccessLog, Canary, History, PathPart, Served, Strings, spelled};
+use crate::rest::{AccessLog, Canary, History, PathPart, ROLLOUT_TAG, Served, Strings, spelled};
 
 /// A stage of an API of V2.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -46,6 +46,20 @@ pub struct Stage {
     /// Whether quick create has made it (`apiGatewayManaged`).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_managed: bool,
+    /// Set if the stage is a service's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub service: Option<ServiceStage>,
+}
+
+/// The settings of a service's stage that other stages have as tags.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct ServiceStage {
+    /// The plan of each rollout.
+    pub rollout: Option<String>,
+    /// What keeps a caller on one side of a rollout.
+    pub sticky: Option<String>,
+    /// The ARN under which logs and metrics show the service's firewall.
+    pub firewall_arn: String,
 }
 
 /// Settings of one route, or of all routes; absent members were never set.
@@ -71,6 +85,14 @@ impl Stage {
             canary: self.canary.clone(),
             variables: self.variables.clone(),
         }
+    }
+
+    /// The plan by which its new deployments are rolled out.
+    pub fn rollout_plan(&self) -> Option<&str> {
+        self.service
+            .as_ref()
+            .map_or(self.tags.get(ROLLOUT_TAG), |it| it.rollout.as_ref())
+            .map(String::as_str)
     }
 
     /// The cache that its tag asks for, if it is an HTTP API's.

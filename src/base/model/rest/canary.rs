@@ -202,7 +202,7 @@ impl Served {
 
 impl Canary {
     /// A new deployment that gets no requests before its rollout begins.
-    fn waiting(deployment: DeploymentId) -> Self {
+    pub fn waiting(deployment: DeploymentId) -> Self {
         Self {
             deployment,
             percent_traffic: 0.0,

@@ -375,7 +375,7 @@ pub static TAGS: &[Tag] = &[
     Tag {
         name: APPLY_TAG,
         holders: &[Pool],
-        purpose: "Names the API whose file declares the pool. While no stage calls the pool, its \
+        purpose: "Marks a pool in the stack of an API file of 0.5.0. While no stage calls the pool, its \
                   failing targets raise no alert.",
         section: "api-file.md#backends",
         ..MARK

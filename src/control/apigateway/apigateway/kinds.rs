@@ -32,7 +32,7 @@ pub(crate) fn protocol(documents: &Documents<'_>, api: &ApiId) -> Result<Option<
 
 /// Refuses `what` in an HTTP API whose tag doesn't ask for the feature.
 pub(crate) fn require_feature(api: &Api, feature: RestFeature, what: &str) -> Result<(), Error> {
-    match api.protocol != Protocol::Http || feature.is_on(&api.tags) {
+    match api.protocol != Protocol::Http || api.file.is_some() || feature.is_on(&api.tags) {
         true => Ok(()),
         false => Err(Error::bad_request(format!(
             "{what} is not supported for HTTP protocol Apis, unless the API's tag {FEATURES_TAG} \

@@ -88,8 +88,15 @@ impl Target<'_> {
         });
         check(&own.map_err(Error::bad_request)?)?;
         let (holder, before) = (self.holder(&thing)?, &found.tags);
-        if differ_in_setting(holder, before, &tags) {
+        let is_setting = differ_in_setting(holder, before, &tags);
+        if is_setting {
             context.authorize_call(&update_of(&thing, resource_arn))?;
+            if let Taggable::Api(api) | Taggable::ApiStage(api, _) = &thing
+                && let Some(owner) =
+                    self.control.catalog.get(&keys::api(api))?.and_then(|it| it.value.owner())
+            {
+                return Err(Error::bad_request(owner.refusal()));
+            }
         }
         own_tags::admit(self.control, holder, before, &tags, added)?;
         for key in removed {
@@ -105,7 +112,8 @@ impl Target<'_> {
                 TagHolder::Product | TagHolder::Other => false,
                 _ => true,
             };
-            let index = self.commit((found.retag)(tags)).await?;
+            let edit = (found.retag)(tags);
+            let index = self.commit(if is_setting { edit } else { edit.beside_file() }).await?;
             if affects_requests {
                 self.control.settle(index).await;
             }

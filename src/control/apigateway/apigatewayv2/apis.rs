@@ -140,6 +140,7 @@ impl Target<'_> {
             .some("description", api.description.clone())
             .set("disableExecuteApiEndpoint", api.disable_execute_api_endpoint)
             .some("disableSchemaValidation", api.disable_schema_validation)
+            .some("file", api.file.clone())
             .set("ipAddressType", api.ip_address_type.as_str())
             .set("name", api.name.as_str())
             .set("protocolType", api.protocol.as_str())
@@ -150,7 +151,7 @@ impl Target<'_> {
 }
 
 /// An API with a new ID and all defaults; `created` is in seconds since 1970.
-pub(crate) fn new(protocol: Protocol, name: String, created: i64) -> Api {
+pub fn new(protocol: Protocol, name: String, created: i64) -> Api {
     Api {
         id: ApiId::random(),
         name,
@@ -169,6 +170,7 @@ pub(crate) fn new(protocol: Protocol, name: String, created: i64) -> Api {
         tags: Default::default(),
         region: None,
         cors: None,
+        file: None,
     }
 }
 

@@ -9,7 +9,7 @@ use crate::definition::authorizers::{check_function, check_validation};
 use crate::gateway_call::refuse_rivals;
 use turnpike_catalog::{Documents, Edit, keys};
 use turnpike_control::wire::{Answer, Error, Input, Members};
-use turnpike_model::http::{Api, Authorizer, Protocol};
+use turnpike_model::http::{Api, Authorizer, Protocol, Snapshot};
 use turnpike_model::id::{ApiId, AuthorizerId};
 
 const WHAT: &str = "Authorizer";
@@ -48,15 +48,15 @@ impl Target<'_> {
 
     /// Pages are in the order of ids.
     pub(super) fn get_authorizers(&self, api: &ApiId) -> Result<Answer, Error> {
-        let found = self.list_in(api, &keys::api_authorizers(api))?;
+        let found = self.parts_in(api, &keys::api_authorizers(api), |it| it.authorizers)?;
         self.page(found, |authorizer| authorizer.id.as_str(), members)
     }
 
     /// Shows the authorizer as it is now; stages use the one that was deployed.
     pub(super) fn get_authorizer(&self, api: &ApiId, id: &AuthorizerId) -> Result<Answer, Error> {
-        let key = keys::api_authorizer(api, id);
-        let found = self.read(|documents| find_in(documents, api, &key, WHAT, id.as_str()))?;
-        Ok(Answer::json(200, members(&found.value)))
+        let own = |it: Snapshot| it.authorizers.into_iter().find(|it| it.id == *id);
+        let found = self.part_in(api, &keys::api_authorizer(api, id), (WHAT, id.as_str()), own)?;
+        Ok(Answer::json(200, members(&found)))
     }
 
     /// Members that the request leaves out stay as they are. A new name must not be taken, and

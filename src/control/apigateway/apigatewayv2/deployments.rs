@@ -171,6 +171,16 @@ pub(super) fn take(documents: &Documents<'_>, api: Api) -> Result<Snapshot, Erro
 /// The same, whether it could be deployed or not.
 pub(crate) fn current(documents: &Documents<'_>, api: Api) -> Result<Snapshot, Error> {
     let id = &api.id;
+    if api.file.is_some() {
+        // A service has no draft. It is the newest deployment that its stage serves.
+        let stage = documents.list(&keys::api_stages(id))?.pop();
+        let newest = stage.and_then(|it| it.value.served().deployments().last().cloned());
+        if let Some(found) =
+            newest.map(|it| documents.get(&keys::api_snapshot(id, &it))).transpose()?.flatten()
+        {
+            return Ok(found.value);
+        }
+    }
     let mut routes = Vec::new();
     for found in documents.list(&keys::routes(id))? {
         let route = found.value;

@@ -31,7 +31,12 @@ impl Target<'_> {
                 deployments::current(documents, find_api(documents, api)?.value)
             })?,
         };
-        snapshot.api.tags = system_tags::split(&owner.tags).1;
+        // A service's settings are in the tags of its view.
+        let settings = std::mem::replace(&mut snapshot.api.tags, system_tags::split(&owner.tags).1);
+        if owner.file.is_some() {
+            snapshot.api.tags.extend(settings);
+            self.control.warn("An export of a service lacks its pools, credentials, rates, cache, and rules for addresses and attacks.".to_owned());
+        }
         let endpoint = self.control.settings.endpoint(api.as_str(), self.call);
         let document = http::document(&snapshot, stage.as_deref(), &endpoint, with_extensions)?;
         let text = if is_yaml { yaml::print(&document) } else { json::print(&document) };

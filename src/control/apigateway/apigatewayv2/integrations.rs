@@ -12,11 +12,11 @@ use super::{Target, check_number, expressions, find_api, find_in, http_integrati
 use crate::apigateway::integrations::{check_call, check_millis};
 use turnpike_catalog::keys;
 use turnpike_control::wire::{Answer, Error, Input, Members};
-use turnpike_model::http::{Api, Integration, Protocol, Subtype};
+use turnpike_model::http::{Api, Integration, Protocol, Snapshot, Subtype};
 use turnpike_model::id::{ApiId, IntegrationId};
 use turnpike_model::rest::{
-    ConnectionType, ContentHandling, DEFAULT_HTTP_TIMEOUT, DEFAULT_TIMEOUT, IntegrationType,
-    Passthrough, Strings, TransferMode,
+    ConnectionType, ContentHandling, DEFAULT_HTTP_TIMEOUT, IntegrationType, Passthrough, Strings,
+    TransferMode,
 };
 
 const WHAT: &str = "Integration";
@@ -49,16 +49,16 @@ impl Target<'_> {
 
     /// Pages are in the order of ids.
     pub(super) fn get_integrations(&self, api: &ApiId) -> Result<Answer, Error> {
-        let found = self.list_in(api, &keys::integrations(api))?;
+        let found = self.parts_in(api, &keys::integrations(api), of_service)?;
         let protocol = self.owner(api)?.protocol;
         self.page(found, |integration| integration.id.as_str(), |it| members(protocol, it))
     }
 
     /// Shows the integration without its responses, which have operations of their own.
     pub(super) fn get_integration(&self, api: &ApiId, id: &IntegrationId) -> Result<Answer, Error> {
-        let key = keys::integration(api, id);
-        let found = self.read(|documents| find_in(documents, api, &key, WHAT, id.as_str()))?;
-        Ok(Answer::json(200, members(self.owner(api)?.protocol, &found.value)))
+        let own = |it| of_service(it).into_iter().find(|it| it.id == *id);
+        let found = self.part_in(api, &keys::integration(api, id), (WHAT, id.as_str()), own)?;
+        Ok(Answer::json(200, members(self.owner(api)?.protocol, &found)))
     }
 
     /// Merges request parameters into those that are there; an empty value removes one.
@@ -107,33 +107,9 @@ impl Target<'_> {
     }
 }
 
-/// A `MOCK` integration with a new ID and all defaults.
-pub(crate) fn new(protocol: Protocol) -> Integration {
-    Integration {
-        id: IntegrationId::random(),
-        kind: IntegrationType::Mock,
-        description: None,
-        method: None,
-        uri: None,
-        connection_type: ConnectionType::Internet,
-        connection_id: None,
-        credentials: None,
-        payload_format_version: "1.0".to_owned(),
-        request_parameters: None,
-        request_templates: None,
-        template_selection_expression: None,
-        passthrough: Passthrough::WhenNoMatch,
-        content_handling: None,
-        timeout_millis: match protocol {
-            Protocol::Http => DEFAULT_HTTP_TIMEOUT,
-            Protocol::WebSocket => DEFAULT_TIMEOUT,
-        },
-        server_name_to_verify: None,
-        subtype: None,
-        response_parameters: None,
-        transfer_mode: None,
-        is_managed: false,
-    }
+/// The integrations of a service, in the order of their IDs.
+fn of_service(view: Snapshot) -> Vec<Integration> {
+    view.integrations.into_iter().map(|it| it.integration).collect()
 }
 
 /// The new integration that a body describes, after [`check`].
@@ -141,7 +117,7 @@ pub(super) fn read(api: &Api, body: &Input, longest: Duration) -> Result<Integra
     if !body.has("integrationType") {
         return Err(missing("integrationType"));
     }
-    let mut integration = new(api.protocol);
+    let mut integration = Integration::new(IntegrationId::random(), api.protocol);
     apply(api.protocol, &mut integration, body)?;
     if api.protocol == Protocol::Http {
         let is_function =

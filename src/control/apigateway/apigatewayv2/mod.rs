@@ -50,12 +50,13 @@ use turnpike_control::protocols::Rest;
 use turnpike_control::wire::{Answer, Error, Members, Page};
 use turnpike_control::{Context, Service};
 use turnpike_model::arn::Taggable;
-use turnpike_model::http::{Api, Stage};
+use turnpike_model::http::{Api, Snapshot, Stage};
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::rest::Flags;
 use turnpike_observe::clock::rfc3339 as date;
 use turnpike_rollouts::difference::deployed_tags;
 
+pub use apis::new as new_api;
 pub use auto_deploy::resume as resume_auto_deploy;
 pub use portal_stages::add_portal_stage;
 
@@ -122,6 +123,36 @@ impl Target<'_> {
     /// The documents of an API under a prefix. Fails if the API does not exist.
     fn list_in<T: Document>(&self, api: &ApiId, prefix: &Prefix<T>) -> Result<Vec<T>, Error> {
         self.list_below(prefix, |documents| find_api(documents, api))
+    }
+
+    /// The parts of an API of one kind. A service has them in its deployment.
+    fn parts_in<T: Document>(
+        &self,
+        api: &ApiId,
+        prefix: &Prefix<T>,
+        of_service: impl FnOnce(Snapshot) -> Vec<T>,
+    ) -> Result<Vec<T>, Error> {
+        match self.owner(api)? {
+            owner if owner.file.is_some() => {
+                Ok(of_service(self.read(|it| deployments::current(it, owner))?))
+            }
+            _ => self.list_in(api, prefix),
+        }
+    }
+
+    /// One of those parts.
+    fn part_in<T: Document>(
+        &self,
+        api: &ApiId,
+        key: &Key<T>,
+        (what, id): (&str, &str),
+        of_service: impl FnOnce(Snapshot) -> Option<T>,
+    ) -> Result<T, Error> {
+        let service = Some(self.owner(api)?).filter(|it| it.file.is_some());
+        let view =
+            service.map(|owner| self.read(|it| deployments::current(it, owner))).transpose()?;
+        view.and_then(of_service)
+            .map_or_else(|| Ok(self.read(|it| find_named(it, key, what, id))?.value), Ok)
     }
 
     /// Commits a change of an API, and has the stages serve it that deploy by themselves.

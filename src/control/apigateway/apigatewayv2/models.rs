@@ -8,7 +8,7 @@ use crate::definition::model_schemas;
 use crate::gateway_call::refuse_rivals;
 use turnpike_catalog::{Documents, Edit, keys};
 use turnpike_control::wire::{Answer, Error, Input, Members};
-use turnpike_model::http::{Api, Model, RestFeature};
+use turnpike_model::http::{Api, Model, RestFeature, Snapshot};
 use turnpike_model::id::{ApiId, ModelId};
 use turnpike_model::rest::Strings;
 
@@ -37,15 +37,15 @@ impl Target<'_> {
 
     /// Pages are in the order of ids.
     pub(super) fn get_models(&self, api: &ApiId) -> Result<Answer, Error> {
-        let found = self.list_in(api, &keys::api_models(api))?;
+        let found = self.parts_in(api, &keys::api_models(api), |it| it.models)?;
         self.page(found, |model| model.id.as_str(), members)
     }
 
     /// Finds the model by its id, where version 1 wants the name.
     pub(super) fn get_model(&self, api: &ApiId, id: &ModelId) -> Result<Answer, Error> {
-        let key = keys::api_model(api, id);
-        let found = self.read(|documents| find_in(documents, api, &key, WHAT, id.as_str()))?;
-        Ok(Answer::json(200, members(&found.value)))
+        let own = |it: Snapshot| it.models.into_iter().find(|it| it.id == *id);
+        let found = self.part_in(api, &keys::api_model(api, id), (WHAT, id.as_str()), own)?;
+        Ok(Answer::json(200, members(&found)))
     }
 
     /// Refuses a new name while a route refers to the old one.

@@ -6,7 +6,7 @@ use super::{Target, integrations, routes, stages};
 use turnpike_catalog::{Documents, Edit, keys};
 use turnpike_control::wire::Error;
 use turnpike_model::http::{Api, DEFAULT, Integration, Route, Stage};
-use turnpike_model::id::StageName;
+use turnpike_model::id::{IntegrationId, StageName};
 use turnpike_model::rest::IntegrationType;
 
 /// The members of CreateApi and UpdateApi that are about these parts.
@@ -21,7 +21,10 @@ impl Target<'_> {
         if !self.body.has("target") {
             return Err(missing("target"));
         }
-        let mut integration = Integration { is_managed: true, ..integrations::new(api.protocol) };
+        let mut integration = Integration {
+            is_managed: true,
+            ..Integration::new(IntegrationId::random(), api.protocol)
+        };
         self.apply_target(api, &mut integration)?;
         let key = self.body.text("routeKey")?.unwrap_or_else(|| DEFAULT.to_owned());
         let mut route =

@@ -6,7 +6,7 @@ use super::{Target, check_number, constraints, expressions, find_api, find_in, h
 use crate::gateway_call::require;
 use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::{Answer, Error, Input, Members};
-use turnpike_model::http::{Api, AuthorizationType, Protocol, Route};
+use turnpike_model::http::{Api, AuthorizationType, Protocol, Route, Snapshot};
 use turnpike_model::id::{ApiId, AuthorizerId, IntegrationId, RouteId};
 
 const WHAT: &str = "Route";
@@ -40,15 +40,15 @@ impl Target<'_> {
 
     /// Pages are in the order of ids.
     pub(super) fn get_routes(&self, api: &ApiId) -> Result<Answer, Error> {
-        let found = self.list_in(api, &keys::routes(api))?;
+        let found = self.parts_in(api, &keys::routes(api), of_service)?;
         self.page(found, |route| route.id.as_str(), members)
     }
 
     /// Finds the route by its id; nothing finds one by its key.
     pub(super) fn get_route(&self, api: &ApiId, id: &RouteId) -> Result<Answer, Error> {
-        let key = keys::route(api, id);
-        let found = self.read(|documents| find_in(documents, api, &key, WHAT, id.as_str()))?;
-        Ok(Answer::json(200, members(&found.value)))
+        let own = |it| of_service(it).into_iter().find(|it| it.id == *id);
+        let found = self.part_in(api, &keys::route(api, id), (WHAT, id.as_str()), own)?;
+        Ok(Answer::json(200, members(&found)))
     }
 
     /// Members that the request leaves out stay as they are. A new key must not be taken.
@@ -103,6 +103,13 @@ impl Target<'_> {
         self.change(api, Edit::new().update(&key, &found, &changed)).await?;
         Ok(Answer::empty(204))
     }
+}
+
+/// The routes of a service, in the order of their IDs.
+fn of_service(view: Snapshot) -> Vec<Route> {
+    let mut all: Vec<_> = view.routes.into_iter().map(|it| it.route).collect();
+    all.sort_by(|a, b| a.id.cmp(&b.id));
+    all
 }
 
 /// A route with a new ID and all defaults.

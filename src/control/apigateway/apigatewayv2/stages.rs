@@ -203,6 +203,7 @@ pub(super) fn new(protocol: Protocol, name: StageName, now: i64) -> Stage {
         tags: Default::default(),
         history: Default::default(),
         is_managed: false,
+        service: None,
     }
 }
 

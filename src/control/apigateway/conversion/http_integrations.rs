@@ -1,12 +1,11 @@
 //! The integration of a REST API's method as one of an HTTP API.
 
 use super::findings::Findings;
-use crate::apigatewayv2::integrations;
 use turnpike_mapping::http_parameters::{Change, Direction, parse_value};
 use turnpike_model::http::{
     DEFAULT, Integration, IntegrationResponse, Protocol, SnapshotIntegration,
 };
-use turnpike_model::id::IntegrationResponseId;
+use turnpike_model::id::{IntegrationId, IntegrationResponseId};
 use turnpike_model::rest::{
     self, ConnectionType, IntegrationType, Strings, Templates, TransferMode,
 };
@@ -37,7 +36,7 @@ pub(super) fn convert(
         passthrough: old.passthrough,
         timeout_millis: old.timeout_millis,
         transfer_mode: is_streamed.then_some(TransferMode::Stream),
-        ..integrations::new(Protocol::Http)
+        ..Integration::new(IntegrationId::random(), Protocol::Http)
     };
     let mut responses = Vec::new();
     match old.kind {

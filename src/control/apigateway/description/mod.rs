@@ -55,6 +55,16 @@ pub(crate) fn describe(
     Ok(Description::of(&source, &format!("{endpoint}{}", stage_path(stage.as_str()))))
 }
 
+/// The OpenAPI document that a stage's reference pages show.
+pub fn describe_stage(
+    control: &Control,
+    call: &Call,
+    api: &ApiId,
+    stage: &StageName,
+) -> Result<Value, Error> {
+    Ok(describe(control, call, api, stage)?.0)
+}
+
 /// Returns `true` if a stage serves a method or a route. It reads only the deployment.
 pub(crate) fn is_deployed(
     control: &Control,

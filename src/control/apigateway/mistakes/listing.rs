@@ -8,6 +8,7 @@ use serde_json::json;
 use super::{
     Flaw, Mistake, UnsupportedDenial, costs, domain_names, open_roles, stages, unsupported_denials,
 };
+use turnpike_catalog::migrations::FileStack;
 use turnpike_catalog::{Catalog, Document, Error, Key, Prefix, keys};
 use turnpike_control::wire::{self, Answer};
 use turnpike_identity::policy::{OpenProvider, UnsuppliedKey};
@@ -187,8 +188,20 @@ impl<'a> Search<'a> {
                 }
             }
         }
-        for api in self.list(&keys::apis())? {
+        // An apply has checked a service's settings.
+        for api in self.list(&keys::apis())?.into_iter().filter(|it| it.file.is_none()) {
             let resource = Searched::api(&api.name, &api.id);
+            if api.tags.get("aws:cloudformation:stack-name") == Some(&api.name)
+                && let Ok(Some(_)) = FileStack::read(self.catalog, &api.name)
+            {
+                self.add(
+                    &resource,
+                    [(
+                        FileStack::LACKS.to_owned(),
+                        "run `turnpike apply` with its file".to_owned(),
+                    )],
+                );
+            }
             self.tags(&resource, TagHolder::api(api.protocol), &api.tags);
             self.document(&resource, &keys::api_annotations(&api.id))?;
             for stage in self.list(&keys::api_stages(&api.id))? {

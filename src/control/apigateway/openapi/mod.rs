@@ -11,5 +11,6 @@ pub mod extensions;
 pub(crate) mod import;
 pub mod page;
 
-pub use import::http::problems_of_http_api;
+pub use annotations::bound;
+pub use import::http::{DocumentedService, read_for_service};
 pub use import::title;

@@ -90,16 +90,21 @@ impl From<Error> for Failure {
 
 impl From<turnpike_sales::Error> for Failure {
     fn from(error: turnpike_sales::Error) -> Self {
-        use turnpike_sales::Error as Sale;
-        Self(match error {
-            Sale::Invalid(message) => Error::bad_request(message),
-            Sale::Denied(message) => Error::access_denied(message),
-            Sale::NotFound(message) => Error::not_found(message),
-            Sale::Conflict(message) => Error::conflict(message),
-            Sale::Limit(message) => Error::limit_exceeded(message),
-            Sale::Unavailable(message) => Error::unavailable(message),
-            Sale::Catalog(error) => error.into(),
-        })
+        Self(sales_error(error))
+    }
+}
+
+/// An error of a portal's sales as an error of the control plane.
+pub fn sales_error(error: turnpike_sales::Error) -> Error {
+    use turnpike_sales::Error as Sale;
+    match error {
+        Sale::Invalid(message) => Error::bad_request(message),
+        Sale::Denied(message) => Error::access_denied(message),
+        Sale::NotFound(message) => Error::not_found(message),
+        Sale::Conflict(message) => Error::conflict(message),
+        Sale::Limit(message) => Error::limit_exceeded(message),
+        Sale::Unavailable(message) => Error::unavailable(message),
+        Sale::Catalog(error) => error.into(),
     }
 }
 

@@ -94,7 +94,14 @@ fn members(call: &Call, audited: &Audited) -> Option<Map<String, Value>> {
         return None;
     }
     let Some((service, operation)) = audited.row else {
-        return serde_json::from_slice(&call.body).ok();
+        let mut all: Map<String, Value> = serde_json::from_slice(&call.body).ok()?;
+        // The constants of headers in an API file may be secrets.
+        for (_, file) in all.iter_mut().filter(|it| ["file", "document"].contains(&it.0.as_str())) {
+            if let Some(text) = file.as_str() {
+                *file = json!({"bytes": text.len(), "sha256": hex_sha256(text.as_bytes())});
+            }
+        }
+        return Some(all);
     };
     match operation.body.unwrap_or(service.body).format {
         Format::Form | Format::FormWithTemplate => Some(form(&String::from_utf8_lossy(&call.body))),

@@ -193,6 +193,7 @@ impl Target<'_> {
                 );
                 return Err(told("IncompatibleProtocols", message));
             }
+            self.refuse_owned(&found.value)?;
             Ok(Edit::new().rely_on(&keys::target_group(name), &found))
         };
         action.groups().iter().map(rely).collect()

@@ -13,6 +13,7 @@ mod limits;
 mod listeners;
 mod load_balancers;
 mod operations;
+mod owned;
 mod rules;
 mod tags;
 mod target_groups;

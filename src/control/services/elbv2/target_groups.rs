@@ -34,8 +34,10 @@ impl Target<'_> {
         let key = keys::target_group(&new.name);
         self.change(|| {
             let Some(old) = self.catalog.get(&key)?.map(|found| found.value) else {
-                let count = self.catalog.read(|documents| documents.count(&keys::target_groups()));
-                limits::GROUPS.check(count as usize + 1)?;
+                // The pools of services have limits of their own.
+                let all = self.catalog.pick_all(&keys::target_groups());
+                limits::GROUPS
+                    .check(all.iter().filter(|it| !it.mentions("\"owner\":{")).count() + 1)?;
                 return Ok((self.tag_new(&new.arn)?.create(&key, &new), self.show_one(&new)?));
             };
             let TargetGroup { arn, targets, attributes, verifies_by_default, .. } = old.clone();
@@ -82,6 +84,7 @@ impl Target<'_> {
             vpc_id: form.bounded("VpcId", limits::TEXT)?,
             ip_address_type: address_type.unwrap_or("ipv4").to_owned(),
             verifies_by_default: false,
+            owner: None,
         })
     }
 
@@ -130,6 +133,7 @@ impl Target<'_> {
             let Some(found) = if_found(self.group(arn))? else {
                 return Ok((Edit::new(), json!({})));
             };
+            self.refuse_owned(&found.value)?;
             // Taken before the search, so that the commit fails if a listener starts using the group.
             let edit = self.catalog.read(|it| Edit::new().unchanged(it, &keys::load_balancers()));
             if let Some(user) = self.users(arn)?.get(arn).and_then(BTreeSet::first) {
@@ -182,7 +186,8 @@ impl Target<'_> {
             let targets = found.value.targets_at(self.now()).cloned().collect();
             let mut changed = TargetGroup { targets, ..found.value.clone() };
             let output = apply(&mut changed)?;
-            Ok((Edit::new().update(&keys::target_group(&changed.name), &found, &changed), output))
+            let edit = Edit::new().update(&keys::target_group(&changed.name), &found, &changed);
+            Ok((edit.and(self.drain_in_service(&found.value, &changed)?), output))
         })
         .await
     }
@@ -230,6 +235,8 @@ fn show(group: &TargetGroup, users: &Users) -> Value {
         "TargetType": group.target_type,
         "IpAddressType": group.ip_address_type,
         "LoadBalancerArns": Vec::from_iter(users.get(&group.arn).into_iter().flatten()),
+        // AWS lacks this member.
+        "ServiceApiId": group.owner.as_ref().map(|it| &it.api),
         "HealthCheckEnabled": true,
         "HealthCheckProtocol": check.protocol,
         "HealthCheckPort": port.as_deref().unwrap_or(health_checks::TRAFFIC_PORT),

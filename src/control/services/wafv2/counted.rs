@@ -10,10 +10,12 @@ use turnpike_cluster::{Cluster, Message};
 
 use super::activity::RESPONSE_TIMEOUT;
 use super::{State, documents};
+use turnpike_catalog::keys;
 use turnpike_control::Control;
 use turnpike_control::access::Need;
 use turnpike_control::wire::{Answer, Error};
 use turnpike_iam::Caller;
+use turnpike_model::service::Firewall;
 use turnpike_model::waf::Kind;
 use turnpike_waf::{Counted, Tally};
 
@@ -32,7 +34,16 @@ pub(super) fn serve(cluster: &Cluster, tally: Arc<Tally>) {
     });
 }
 
-/// Lists the matches in the web ACL with this name, the most frequent first.
+/// The token of the firewall that the service with this name serves.
+fn token_of_service(control: &Control, name: &str) -> Result<Option<String>, Error> {
+    let Some(record) = control.catalog.get(&keys::service(name))?.map(|it| it.value) else {
+        return Ok(None);
+    };
+    let stage = control.catalog.get(&keys::api_stage(&record.api, &record.stage))?;
+    Ok(stage.and_then(|it| it.value.deployment).map(|it| Firewall::token(&record.api, &it)))
+}
+
+/// Lists the matches in the web ACL or the service with this name, the most frequent first.
 pub fn counted<'c>(
     control: &'c Control,
     caller: &'c Caller,
@@ -51,15 +62,14 @@ pub fn counted<'c>(
         };
         let need = Need::new("wafv2:GetSampledRequests", arn).also_in(region);
         need.with_tags(&tags, &[].into(), &[]).check(caller)?;
-        let Some(web_acl) = found else {
+        let Some(token) = found.map(|it| it.lock_token).or(token_of_service(control, name)?) else {
             return Err(Error::not_found(format!(
-                "No web ACL has the name {name:.128}. ListWebACLs lists the names."
+                "No service or web ACL has the name {name:.128}. ListWebACLs lists the web ACLs."
             )));
         };
-        let mut rows = state.activity.tally.of(&web_acl.lock_token);
-        let replies = cluster
-            .ask_each(&cluster.other_ids(), &GetCounted(web_acl.lock_token), RESPONSE_TIMEOUT)
-            .await;
+        let mut rows = state.activity.tally.of(&token);
+        let replies =
+            cluster.ask_each(&cluster.other_ids(), &GetCounted(token), RESPONSE_TIMEOUT).await;
         let replies = replies.read(|json| serde_json::from_str::<Vec<Counted>>(&json).ok());
         let missing = replies.silent();
         rows.extend(replies.into_values().flatten());

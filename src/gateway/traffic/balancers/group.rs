@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicI32, Ordering::Relaxed};
 use std::time::Duration;
 
 use arc_swap::{ArcSwap, ArcSwapOption};
@@ -30,6 +30,8 @@ pub(crate) struct Group {
     /// Why the last check of each address has failed.
     pub(super) problems: Mutex<HashMap<std::net::SocketAddr, Problem>>,
     is_in_use: AtomicBool,
+    /// The number of stages that call it as a service's pool.
+    claims: AtomicI32,
 }
 
 /// Why a health check has failed.
@@ -50,12 +52,17 @@ impl Group {
             document: ArcSwap::from_pointee(document.clone()),
             problems: Mutex::default(),
             is_in_use: AtomicBool::default(),
+            claims: AtomicI32::default(),
         })
     }
 
-    /// Whether a listener forwards to it. Only then are its targets checked.
+    /// Whether a listener or a service forwards to it. Only then are its targets checked.
     pub(super) fn is_in_use(&self) -> bool {
-        self.is_in_use.load(Relaxed)
+        self.is_in_use.load(Relaxed) || self.claims.load(Relaxed) > 0
+    }
+
+    pub(super) fn count_claim(&self, change: i32) {
+        self.claims.fetch_add(change, Relaxed);
     }
 
     pub(super) fn set_in_use(&self, is_in_use: bool) {

@@ -3,10 +3,11 @@
 
 mod checks;
 mod group;
+mod owned;
 mod route;
 mod sticky;
 
-use std::collections::HashMap as Map;
+use std::collections::{HashMap as Map, HashSet};
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
@@ -19,12 +20,13 @@ use turnpike_catalog::{Catalog, ChangeListener, keys};
 use turnpike_http::client::Origin;
 use turnpike_http::client::pool::Pools;
 use turnpike_model::balancer::{
-    PoolSettings, ResourceName, TargetGroup, TargetStatus, TargetTrust,
+    PoolSettings, ResourceName, TargetGroup, TargetStatus, TargetTrust, dns_name,
 };
 use turnpike_model::tags::APPLY_TAG;
 use turnpike_observe::clock::Clock;
 
 pub(crate) use group::Group;
+pub(crate) use owned::PoolClaim;
 pub(crate) use route::LocalRoute;
 pub use route::Via;
 
@@ -37,6 +39,8 @@ struct Shared {
     pools: Pools,
     clock: Clock,
     table: ArcSwap<Table>,
+    /// The pools of services, by their host names.
+    owned: ArcSwap<HashMap<String, Arc<Group>>>,
     /// The target groups by ARN. Locked while the table is replaced.
     groups: Mutex<Map<String, Arc<Group>>>,
     /// Wakes the health checks.
@@ -55,8 +59,8 @@ struct Table {
 impl Balancers {
     /// Reads the catalog. [`Self::check_health`] has to be run as well.
     pub fn new(catalog: Catalog, pools: Pools, clock: Clock) -> Self {
-        let (table, groups, changed) = Default::default();
-        let this = Self(Arc::new(Shared { catalog, pools, clock, table, groups, changed }));
+        let (table, owned, groups, changed) = Default::default();
+        let this = Self(Arc::new(Shared { catalog, pools, clock, table, owned, groups, changed }));
         this.reload();
         this
     }
@@ -82,7 +86,8 @@ impl Balancers {
         let is_it = |arn: &str| {
             ResourceName::parse(arn).is_some_and(|it| it.name.eq_ignore_ascii_case(group))
         };
-        let mut names = Vec::new();
+        let mut names =
+            Vec::from_iter(Some(dns_name(group)).filter(|it| self.0.owned.load().contains_key(it)));
         for (name, balancer) in &self.0.table.load().balancers {
             if balancer.document.group_arns().any(is_it) {
                 names.push(name.clone());
@@ -99,6 +104,9 @@ impl Balancers {
         let listener = table.listeners.get(name);
         let (name, port) = listener.map_or((name, port), |it| (&it.host, Some(it.port)));
         let host = name.trim_end_matches('.').to_ascii_lowercase();
+        if let Some(group) = self.0.owned.load().get(&host) {
+            return vec![group.document.load().name.clone()];
+        }
         let balancer = table.balancers.get(name).or_else(|| table.balancers.get(&host));
         let listeners = balancer.into_iter().flat_map(|it| &it.document.listeners);
         let listeners = listeners.filter(|it| port.is_none_or(|port| it.port == port));
@@ -106,7 +114,7 @@ impl Balancers {
         groups.filter_map(|it| ResourceName::parse(&it.arn)).map(|it| it.name.to_owned()).collect()
     }
 
-    /// Whether an API file has declared the target group with this name.
+    /// Whether the stack of an API file has declared the target group with this name.
     pub(crate) fn is_from_file(&self, group: &str) -> bool {
         let catalog = &self.0.catalog;
         let Ok(Some(group)) = catalog.get(&keys::target_group(group)) else { return false };
@@ -128,12 +136,16 @@ impl Balancers {
             )
         });
         let (declared, balancers, links) = (declared?, balancers?, links?);
-        let mut former = std::mem::take(&mut *groups);
+        let (mut former, mut owned) = (std::mem::take(&mut *groups), HashMap::default());
+        let used: HashSet<_> =
+            balancers.iter().flat_map(|stored| stored.value.group_arns()).collect();
         for document in declared.into_iter().map(|stored| stored.value) {
             let known = former.remove(&document.arn);
             let group = known.unwrap_or_else(|| Group::new(&self.0.pools, &document));
-            let mut used = balancers.iter().flat_map(|stored| stored.value.group_arns());
-            group.set_in_use(used.any(|arn| arn == document.arn));
+            group.set_in_use(used.contains(document.arn.as_str()));
+            owned.extend(
+                document.owner.as_ref().map(|_| (dns_name(&document.name), Arc::clone(&group))),
+            );
             groups.insert(document.arn.clone(), Arc::clone(&group));
             self.update(&group, document);
         }
@@ -153,6 +165,7 @@ impl Balancers {
             let target = link.target_arns.iter().find_map(|arn| table.balancers.get(arn)).cloned();
             table.balancers.extend(target.map(|balancer| (link.id.to_string(), balancer)));
         }
+        self.0.owned.store(Arc::new(owned));
         self.0.table.store(Arc::new(table));
         Ok(())
     }
@@ -175,10 +188,13 @@ impl Balancers {
         group.update(document, settings, trust);
     }
 
-    /// Updates a group that is known already, which is what registering a target does. Returns
+    /// Updates a service's pool, or a group that is known already, which is what registering a target does. Returns
     /// whether the key is of such a group.
     fn update_group(&self, key: &str) -> bool {
         let Some(name) = key.strip_prefix(keys::target_groups().as_str()) else { return false };
+        if self.refresh_owned(name) {
+            return true;
+        }
         let groups = self.0.groups.lock();
         let stored = self.0.catalog.read(|documents| documents.get(&keys::target_group(name)));
         let Ok(Some(stored)) = stored else { return false };

@@ -99,23 +99,28 @@ impl Balancer {
                 "the listener of {name} on port {port} does not forward to a target group"
             ));
         };
-        // TCP on both sides passes the integration's own TLS through.
-        let secure = group.protocol.is_secure();
-        if listener.protocol != Protocol::Tcp || secure {
-            if !secure {
-                call.tls = None;
-            } else if group.trust() != TargetTrust::Verified {
-                call.tls = Some(EndpointTls::unverified());
-            }
-            if call.origin.secure != secure {
-                call.origin = Arc::new(Origin { secure, ..Origin::clone(&call.origin) });
-            }
+        Ok(enter(group, call, listener.protocol))
+    }
+}
+
+/// Adapts a call that a listener with this protocol has got to the protocol of a group.
+fn enter(group: &Arc<Group>, call: &mut backend::Call, protocol: Protocol) -> LocalRoute {
+    // TCP on both sides passes the integration's own TLS through.
+    let secure = group.protocol.is_secure();
+    if protocol != Protocol::Tcp || secure {
+        if !secure {
+            call.tls = None;
+        } else if group.trust() != TargetTrust::Verified {
+            call.tls = Some(EndpointTls::unverified());
         }
-        Ok(if group.is_plain() {
-            LocalRoute::Pool(Local::of(&group.pool))
-        } else {
-            LocalRoute::Group(Local::of(group))
-        })
+        if call.origin.secure != secure {
+            call.origin = Arc::new(Origin { secure, ..Origin::clone(&call.origin) });
+        }
+    }
+    if group.is_plain() {
+        LocalRoute::Pool(Local::of(&group.pool))
+    } else {
+        LocalRoute::Group(Local::of(group))
     }
 }
 
@@ -135,6 +140,9 @@ impl Balancers {
                 return balancer.route(origin.port, call, source);
             }
             origin = table.listeners.get(name).unwrap_or(origin);
+        }
+        if let Some(group) = self.0.owned.load().get(&origin.host) {
+            return Ok(enter(group, call, Protocol::Http));
         }
         if let Some(balancer) = table.balancers.get(&origin.host) {
             return balancer.route(origin.port, call, source);

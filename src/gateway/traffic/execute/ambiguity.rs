@@ -15,7 +15,7 @@ use super::method_override;
 use super::state::{Context, Entrance, Outcome, Routed};
 use crate::message::{Head, Refusal, Request};
 use crate::stage::{
-    BasePaths, CompiledMethod, CompiledStage, Deployed, Directory, PathParameters, Side,
+    BasePaths, CompiledMethod, CompiledStage, Deployed, Directory, PathParameters, Side, StageAcl,
 };
 use turnpike_http::Reply;
 use turnpike_mapping::parameters::{Source, Target};
@@ -329,7 +329,7 @@ pub(super) fn check_base_path(
     if chosen.api_tags.paths == PathReading::Literal {
         return Ok(());
     }
-    let acl = |stage: &CompiledStage| stage.web_acl.as_ref().map(|it| it.shared.arn.clone());
+    let has_acl = |acl: &StageAcl| chosen.web_acls.iter().any(|it| it.shared.arn == acl.shared.arn);
     // The dot in a base path such as `v1.1`, or in a route's own name, starts no suffix.
     let may_have_suffix = || {
         let route = chosen.base.find(path, request.method.as_str());
@@ -349,7 +349,7 @@ pub(super) fn check_base_path(
         let is_protected = deployments(&other).any(|deployed| {
             deployed.guards.restrict || deployed.resource_policy.is_some() || deployed.is_private
         });
-        let has_other_acl = other.web_acl.is_some() && acl(&other) != acl(chosen);
+        let has_other_acl = !other.web_acls.iter().all(has_acl);
         let may_reach =
             |own: &Deployed| deployments(&other).any(|it| own.guards.may_reach(&it.guards));
         if (is_protected || has_other_acl) && deployments(chosen).any(may_reach) {

@@ -61,6 +61,14 @@ pub(super) fn needs_no_key(routed: &Routed, context: &Context) -> bool {
         && !query.iter().any(|(name, _)| may_be_named(name.as_bytes()))
 }
 
+/// Whether a request is a preflight that needs no token.
+pub(super) fn needs_no_token(routed: &Routed, context: &Context) -> bool {
+    let open = context.deployed().and_then(|deployed| deployed.open_preflights.as_ref());
+    open.is_some_and(|open| open.need_no_token)
+        && routed.request.method == "OPTIONS"
+        && needs_no_key(routed, context)
+}
+
 /// Gives any response of the API its CORS headers, in place of the integration's.
 #[inline]
 pub(super) fn mark(reply: &mut Reply, outcome: &Outcome) {
@@ -71,9 +79,8 @@ pub(super) fn mark(reply: &mut Reply, outcome: &Outcome) {
     }
     // A backend that ignores the method would send its data to a caller without a key.
     if deployed.open_preflights.is_some()
-        && context.key.is_none()
         && (outcome.is_integrated || reply.status.is_success())
-        && context.method().is_some_and(|method| method.api_key_required)
+        && context.is_unchecked()
         && CompiledCors::is_preflight(context.head())
     {
         reply.body = Body::Empty;

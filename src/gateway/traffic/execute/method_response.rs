@@ -41,7 +41,7 @@ pub(super) fn finish(mapped: Mapped, outcome: &mut Outcome) -> Reply {
         });
     } else if outcome.context().kind.is_http() {
         headers.append_from(&mapped.headers, |name| !is_of_hop(name) && !name.is(Known::Date));
-        if outcome.context().public.is_some() {
+        if outcome.context().kind.public().is_some() {
             headers.append_from(&mapped.headers, |name| name.is(Known::Date));
         }
     } else {

@@ -1,4 +1,4 @@
-//! Inspects a request with its stage's web ACL, before routing and access control.
+//! Inspects a request with its stage's web ACLs, before routing and access control.
 
 use std::borrow::Cow;
 use std::net::{IpAddr, Ipv4Addr};
@@ -34,30 +34,33 @@ const MAX_INSPECTION: Duration = Duration::from_secs(5);
 /// Time in which a gRPC request has to end after its first message, or else counts as oversize.
 const END_OF_CALL: Duration = Duration::from_millis(250);
 
+/// An inspection that has to wait for the body or for another thread.
+pub(super) struct Unfinished {
+    /// The position of its web ACL among those of the stage.
+    at: usize,
+    inspection: Inspection,
+}
+
 /// Like [`inspect_head`], for a stage whose paths may have base paths at other addresses.
 #[inline(always)]
 pub(super) fn begin(
     directory: &Directory,
     located: &mut Located,
     outcome: &mut Outcome,
-) -> Result<Option<Box<Inspection>>, Refusal> {
-    if located.stage.web_acl.is_none() {
+) -> Result<Option<Box<Unfinished>>, Refusal> {
+    if located.stage.web_acls.is_empty() {
         return Ok(None);
     }
     let base_paths = directory.names().base_paths(&located.stage.api, &located.stage.name);
     if !base_paths.is_empty() {
         outcome.context_mut().base_paths = Some(Rc::new(base_paths));
     }
-    if override_scanner(located).is_some() {
-        return Ok(Some(Box::new(Inspection::brief())));
-    }
-    inspect_head(located, outcome)
+    inspect_head(located, 0, outcome)
 }
 
 /// Whether a rule of a stage's web ACL depends on the method.
 pub(super) fn reads_method(stage: &CompiledStage) -> bool {
-    let acl = stage.web_acl.as_ref().and_then(|it| it.shared.compiled.as_ref().ok());
-    acl.is_some_and(|acl| acl.reads_method)
+    stage.web_acls.iter().flat_map(|it| &it.shared.compiled).any(|acl| acl.reads_method)
 }
 
 /// The search for an override in the body, if all rules have to wait for it. A body without a length
@@ -70,31 +73,53 @@ fn override_scanner(Located { request, stage, .. }: &Located) -> Option<FieldSca
     is_needed.then(|| FieldScanner::new(&request.headers))?
 }
 
-/// Runs the rules that do not need the body, as far as they are quick. Returns the inspection if it
-/// must go on with [`inspect_rest`].
+/// Runs the rules that do not need the body, as far as they are quick, from the web ACL at `first` on.
+/// Returns the inspection that must go on with [`inspect_rest`], if there is one.
 #[inline(never)]
 pub(super) fn inspect_head(
     located: &mut Located,
+    first: usize,
     outcome: &mut Outcome,
-) -> Result<Option<Box<Inspection>>, Refusal> {
-    let mut inspection = Inspection::brief();
-    Ok((!inspect(located, outcome, &mut inspection, None, None)?).then(|| Box::new(inspection)))
+) -> Result<Option<Box<Unfinished>>, Refusal> {
+    for at in first..located.stage.web_acls.len() {
+        let mut inspection = Inspection::brief();
+        if override_scanner(located).is_some()
+            || !inspect(located, outcome, (at, &mut inspection), None, None)?
+        {
+            return Ok(Some(Box::new(Unfinished { at, inspection })));
+        }
+    }
+    Ok(None)
 }
 
-/// Runs the other rules. Reads and decompresses the start of the body, if they need it.
+/// Runs the other rules of all web ACLs.
 pub(super) async fn inspect_rest(
     located: &mut Located,
-    mut inspection: Box<Inspection>,
+    mut rest: Box<Unfinished>,
     backends: &Backends,
     outcome: &mut Outcome,
 ) -> Result<(), Refusal> {
-    if inspection.is_interrupted() && go_on(located, outcome, &mut inspection, None).await? {
+    loop {
+        finish(located, &mut rest, backends, outcome).await?;
+        let Some(next) = inspect_head(located, rest.at + 1, outcome)? else { return Ok(()) };
+        rest = next;
+    }
+}
+
+/// Runs the other rules of one web ACL. Reads and decompresses the start of the body, if they need it.
+async fn finish(
+    located: &mut Located,
+    Unfinished { at, inspection }: &mut Unfinished,
+    backends: &Backends,
+    outcome: &mut Outcome,
+) -> Result<(), Refusal> {
+    if inspection.is_interrupted() && go_on(located, outcome, (*at, inspection), None).await? {
         return Ok(());
     }
     let scanner = override_scanner(located);
     compression::inflate(located, &backends.memory, backends.limits.body).await?;
-    let acl = located.stage.web_acl.as_ref().and_then(|it| it.shared.compiled.as_ref().ok());
-    let limit = acl.map_or(0, |acl| acl.body_limit);
+    let limit =
+        located.stage.web_acls[*at].shared.compiled.as_ref().map_or(0, |acl| acl.body_limit);
     let call = outcome.context().grpc.clone();
     let wanted = InspectedBody::wanted(&located.request, limit);
     let start = peek(&mut located.request.body, wanted, call).await.map_err(Refusal::body)?;
@@ -103,8 +128,8 @@ pub(super) async fn inspect_rest(
         outcome.body_overrides = scanner.scan(&start, is_whole);
     }
     let start = InspectedBody::new(&located.request, &start, limit);
-    if !inspect(located, outcome, &mut inspection, Some(&start), None)? {
-        go_on(located, outcome, &mut inspection, Some(start)).await?;
+    if !inspect(located, outcome, (*at, inspection), Some(&start), None)? {
+        go_on(located, outcome, (*at, inspection), Some(start)).await?;
     }
     Ok(())
 }
@@ -113,11 +138,10 @@ pub(super) async fn inspect_rest(
 async fn go_on(
     located: &mut Located,
     outcome: &mut Outcome,
-    inspection: &mut Inspection,
+    (at, inspection): (usize, &mut Inspection),
     body: Option<InspectedBody>,
 ) -> Result<bool, Refusal> {
-    let Some(of_stage) = &located.stage.web_acl else { return Ok(true) };
-    let (shared, started) = (Arc::clone(&of_stage.shared), Instant::now());
+    let (shared, started) = (Arc::clone(&located.stage.web_acls[at].shared), Instant::now());
     let copy = OwnedRequest::of(&RequestTarget::of(located, outcome)?.view(located, body.as_ref()));
     let has_body = body.is_some();
     let mut moved = std::mem::take(inspection);
@@ -138,7 +162,7 @@ async fn go_on(
     }
     inspection.extend(None);
     let Some(decided) = decided else { return Ok(false) };
-    inspect(located, outcome, inspection, body.as_ref(), Some(decided))
+    inspect(located, outcome, (at, inspection), body.as_ref(), Some(decided))
 }
 
 /// Whether a request is blocked whatever its body is. Nothing is counted, and rate-based rules see a
@@ -148,8 +172,21 @@ pub(super) async fn is_blocked(
     located: &Located,
     outcome: &mut Outcome,
 ) -> Result<bool, Refusal> {
+    for of_stage in &located.stage.web_acls {
+        if is_blocked_by(of_stage, directory, located, outcome).await? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+async fn is_blocked_by(
+    of_stage: &StageAcl,
+    directory: &Directory,
+    located: &Located,
+    outcome: &mut Outcome,
+) -> Result<bool, Refusal> {
     let Located { request, stage, .. } = located;
-    let Some(of_stage) = &stage.web_acl else { return Ok(false) };
     let Ok(acl) = &of_stage.shared.compiled else { return Ok(false) };
     let base_paths = directory.names().base_paths(&stage.api, &stage.name);
     outcome.context_mut().base_paths = Some(Rc::new(base_paths));
@@ -300,12 +337,12 @@ fn run(
 fn inspect(
     located: &mut Located,
     outcome: &mut Outcome,
-    inspection: &mut Inspection,
+    (at, inspection): (usize, &mut Inspection),
     body: Option<&InspectedBody>,
     decided: Option<usize>,
 ) -> Result<bool, Refusal> {
     let stage = &located.stage;
-    let Some(of_stage) = &stage.web_acl else { return Ok(true) };
+    let of_stage = &stage.web_acls[at];
     let shared = &of_stage.shared;
     let acl = compiled(shared)?;
     let started = outcome.details().map(|_| Instant::now());

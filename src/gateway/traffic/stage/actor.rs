@@ -7,21 +7,45 @@ use actix::{
 };
 
 use super::api_tags::ApiTags;
-use super::backend_credential;
 use super::cache;
 use super::canary::Side;
 use super::compiled::CarriedOver;
-use super::compiled::{CompiledStage, Sources};
+use super::compiled::{CompiledStage, Sides, Sources};
 use super::directory::Slot;
+use super::firewall;
 use super::throttles::Throttles;
 use super::web_acls::WebAcls;
+use crate::balancers::{Balancers, PoolClaim};
 use turnpike_catalog::{Catalog, Charge, Documents, EncodedIdentity, keys, stage_memory};
 use turnpike_http::client::{Identity, Upstream};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
-use turnpike_model::rest::Flushes;
+use turnpike_model::rest::{Flushes, STICKY_TAG};
+use turnpike_model::service::Firewall;
 
-/// A compiled stage, and the size of its snapshots in bytes.
-type Compiled = (CompiledStage, usize);
+/// A compiled stage, the size of its snapshots in bytes, and the pools of its service.
+type Compiled = (CompiledStage, usize, Vec<PoolClaim>);
+
+/// What the stages of a node share.
+#[derive(Clone, Default)]
+pub struct StageParts {
+    /// Creates token buckets. The supervisor keeps its settings up to date.
+    pub(super) throttles: Throttles,
+    /// The web ACLs, which the supervisor keeps up to date too.
+    pub(super) web_acls: WebAcls,
+    /// The pools that services call.
+    pub(super) balancers: Option<Balancers>,
+}
+
+impl StageParts {
+    /// The parts of a node.
+    pub fn new(throttles: &Throttles, web_acls: &WebAcls, balancers: &Balancers) -> Self {
+        Self {
+            throttles: throttles.clone(),
+            web_acls: web_acls.clone(),
+            balancers: Some(balancers.clone()),
+        }
+    }
+}
 
 /// Compiles a stage, and stores it where the [`Directory`](super::Directory) finds it.
 pub(super) struct StageActor {
@@ -30,8 +54,10 @@ pub(super) struct StageActor {
     catalog: Catalog,
     slot: Slot,
     upstream: Upstream,
-    web_acls: WebAcls,
+    parts: StageParts,
     carried_over: CarriedOver,
+    /// The pools that the served stage calls. Only their targets are checked.
+    pools: Vec<PoolClaim>,
     /// The share of the served stage in the catalog's budget.
     charge: Option<Charge>,
 }
@@ -58,11 +84,20 @@ impl StageActor {
         api: ApiId,
         stage: StageName,
         slot: Slot,
-        throttles: Throttles,
-        web_acls: WebAcls,
+        parts: StageParts,
     ) -> Self {
-        let carried_over = CarriedOver::new(throttles, &api, &stage);
-        Self { api, stage, catalog, slot, upstream, web_acls, carried_over, charge: None }
+        let carried_over = CarriedOver::new(parts.throttles.clone(), &api, &stage);
+        Self {
+            api,
+            stage,
+            catalog,
+            slot,
+            upstream,
+            parts,
+            carried_over,
+            pools: Vec::new(),
+            charge: None,
+        }
     }
 
     /// Compiles the stage of an API of either version. None if the stage was deleted meanwhile, or
@@ -74,12 +109,10 @@ impl StageActor {
             true => self.compile_routes()?,
             false => self.compile_methods()?,
         };
-        if let Some((stage, _)) = &mut compiled {
+        if let Some((stage, ..)) = &mut compiled {
             stage.api_tags = ApiTags::read(&self.catalog, &stage.api)?;
             stage.stream_lifetime = stage.stream_lifetime.or(stage.api_tags.stream_lifetime);
-            if stage.needs_backend_credential() {
-                stage.backend_credential = backend_credential::read(&self.catalog, &stage.api)?;
-            }
+            stage.web_acls.extend(self.parts.web_acls.of_stage(&stage.api, &stage.name));
         }
         Ok(compiled)
     }
@@ -93,7 +126,7 @@ impl StageActor {
             };
             let stage = stage.value;
             let snapshot = |id: &DeploymentId| {
-                Some((id.clone(), documents.pick(&keys::api_snapshot(api, id))?))
+                Some((id.clone(), documents.pick(&keys::deployed_api(api, id))?))
             };
             let base = stage.deployment.as_ref().and_then(snapshot);
             let canary = stage.canary.as_ref().and_then(|canary| snapshot(&canary.deployment));
@@ -102,21 +135,45 @@ impl StageActor {
             let flushes = flushes(documents, api, &stage.name)?;
             Ok(Some((stage, base, canary, certificate, flushes)))
         })?;
-        let Some((stage, Some((deployment, base)), canary, certificate, flushes)) = found else {
+        let Some((mut stage, Some((deployment, base)), canary, certificate, flushes)) = found
+        else {
             return Ok(None);
         };
-        self.carried_over.prepare(stage.cache().map(|cache| cache.size), flushes);
+        let sticky = stage.service.as_ref().and_then(|it| it.sticky.clone());
+        stage.tags.extend(sticky.map(|it| (STICKY_TAG.to_owned(), it)));
         let sources = Sources {
             api,
             stage: &stage,
             base,
             canary: canary.map(|(_, snapshot)| snapshot),
+            secrets: self.catalog.backend_secrets(api, &stage.name)?,
             upstream: &self.upstream,
             identity: self.identity(certificate.as_ref())?,
             certificate: certificate.as_ref().map(EncodedIdentity::revisions),
         };
-        let compiled = CompiledStage::of_routes(&sources, &deployment, &mut self.carried_over)?;
-        Ok(Some((compiled, sources.size())))
+        let sides = Sides::new(&sources.base, sources.canary.as_ref(), stage.service.is_some())?;
+        let (mut cache, mut firewall, mut pools) = (stage.cache(), None, Vec::new());
+        for (side, own) in
+            stage.service.iter().flat_map(|it| [(Side::Canary, it), (Side::Base, it)])
+        {
+            let deployed = sides.get(side)?;
+            let Some(service) = &deployed.service else { continue };
+            cache = service.cache.clone().or(cache);
+            let balancers = self.parts.balancers.iter();
+            pools.extend(
+                balancers.flat_map(|all| service.pools.keys().filter_map(|it| all.claim(it))),
+            );
+            // Both sides have the same firewall.
+            firewall = (side == Side::Base && service.firewall != Firewall::default()).then(|| {
+                let api = &deployed.snapshot.api;
+                firewall::web_acl(&service.firewall, api, &deployment, &own.firewall_arn)
+            });
+        }
+        self.carried_over.prepare(cache.map(|cache| cache.size), flushes);
+        let mut compiled =
+            CompiledStage::of_routes(&sources, &sides, &deployment, &mut self.carried_over)?;
+        compiled.web_acls.extend(firewall.map(|it| self.parts.web_acls.unstored(it)));
+        Ok(Some((compiled, sources.size(), pools)))
     }
 
     /// Reads stage and deployments of a REST API, as of one commit.
@@ -146,11 +203,16 @@ impl StageActor {
             stage: &stage,
             base,
             canary,
+            secrets: Default::default(),
             upstream: &self.upstream,
             identity: self.identity(certificate.as_ref())?,
             certificate: certificate.as_ref().map(EncodedIdentity::revisions),
         };
-        Ok(Some((CompiledStage::new(&sources, &mut self.carried_over)?, sources.size())))
+        Ok(Some((
+            CompiledStage::new(&sources, &mut self.carried_over)?,
+            sources.size(),
+            Vec::new(),
+        )))
     }
 
     /// The client certificate that backends get from this stage.
@@ -194,17 +256,17 @@ impl Handler<Compile> for StageActor {
 
     fn handle(&mut self, _: Compile, context: &mut Self::Context) {
         match self.compile() {
-            Ok(Some((mut compiled, size))) => {
+            Ok(Some((compiled, size, pools))) => {
                 let canary =
                     compiled.canary.as_ref().map_or(0, |_| compiled.deployed(Side::Canary).size);
                 let methods = compiled.base.size + canary;
                 self.charge = Some(self.catalog.charge(stage_memory(methods, size)));
-                compiled.web_acl = self.web_acls.of_stage(&compiled.api, &compiled.name);
                 self.slot.store(Some(Arc::new(compiled)));
+                self.pools = pools;
             }
             Ok(None) => {
                 self.slot.store(None);
-                self.charge = None;
+                (self.charge, self.pools) = (None, Vec::new());
             }
             Err(error) => {
                 let (api, stage) = (&self.api, &self.stage);
@@ -240,7 +302,7 @@ impl Handler<Close> for StageActor {
 
     fn handle(&mut self, _: Close, context: &mut Self::Context) {
         self.slot.store(None);
-        self.charge = None;
+        (self.charge, self.pools) = (None, Vec::new());
         context.stop();
     }
 }

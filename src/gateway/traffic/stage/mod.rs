@@ -3,7 +3,6 @@
 
 mod actor;
 mod api_tags;
-mod backend_credential;
 mod bucket;
 mod cache;
 mod canary;
@@ -13,6 +12,7 @@ mod copy_budget;
 mod counted;
 mod directory;
 mod domain_names;
+mod firewall;
 mod measurement;
 mod outline;
 mod path_start;
@@ -33,12 +33,13 @@ pub(crate) mod tests;
 
 use std::collections::HashMap;
 
+pub use actor::StageParts;
 pub use bucket::Bucket;
 pub(crate) use cache::CostStatement;
 pub use cache::{CachePolicy, CachedResponse, KeyExtent, MAX_CACHED_BODY, Variant};
 pub use canary::{Side, Split};
 pub use coalescing_cache::{CoalescingCache, Lookup, Reservation, Weighed, cache_key};
-pub(crate) use compiled::CompiledCost;
+pub(crate) use compiled::{BackendCredential, CompiledCost};
 pub use compiled::{
     BinaryTypes, BodyModel, CONNECT, Chosen, CompiledAuthorizer, CompiledAws, CompiledCall,
     CompiledCanary, CompiledCors, CompiledGatewayResponse, CompiledHttp, CompiledIntegration,

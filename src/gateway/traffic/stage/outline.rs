@@ -54,7 +54,7 @@ impl CompiledStage {
     /// Summarizes the stage.
     pub fn outline(&self, balancers: &Balancers) -> StageOutline {
         let mut outline = StageOutline {
-            web_acl: self.web_acl.as_ref().map(|acl| acl.shared.name.clone()),
+            web_acl: self.web_acls.last().map(|acl| acl.shared.name.clone()),
             has_resource_policy: self.base.resource_policy.is_some(),
             is_private: self.base.is_private,
             ..StageOutline::default()

@@ -14,6 +14,8 @@ pub(super) const OTHER_METHOD: &str = "(other)";
 #[derive(Debug)]
 pub struct Router<T> {
     root: Node<T>,
+    /// Whether `HEAD` goes to the method for `GET`, unless the path has one for `HEAD`.
+    get_includes_head: bool,
 }
 
 #[derive(Debug)]
@@ -40,7 +42,7 @@ pub struct Found<'r, T> {
 
 impl<T> Default for Router<T> {
     fn default() -> Self {
-        Self { root: Node::default() }
+        Self::new(false)
     }
 }
 
@@ -51,6 +53,10 @@ impl<T> Default for Node<T> {
 }
 
 impl<T> Router<T> {
+    pub(super) fn new(get_includes_head: bool) -> Self {
+        Self { root: Node::default(), get_includes_head }
+    }
+
     /// All methods, in no particular order.
     pub(super) fn methods(&self) -> Vec<&T> {
         let mut all = Vec::new();
@@ -130,7 +136,8 @@ impl<T> Router<T> {
         let known = Verb::parse(verb).filter(|verb| *verb != Verb::Any);
         let verb = known.or_else(|| (verb == OTHER_METHOD).then_some(Verb::Any))?;
         let rest = (!path.is_empty()).then_some(path);
-        let method = self.root.find(rest, verb, is_known, &mut parameters)?;
+        let next = (verb == Verb::Head && self.get_includes_head).then_some(Verb::Get);
+        let method = self.root.find(rest, (verb, next), is_known, &mut parameters)?;
         parameters.reverse();
         Some(Found { method, parameters })
     }
@@ -142,7 +149,7 @@ impl<T> Node<T> {
     fn find(
         &self,
         rest: Option<&str>,
-        verb: Verb,
+        verb: (Verb, Option<Verb>),
         is_known: impl Fn(&T) -> bool + Copy,
         parameters: &mut PathParameters,
     ) -> Option<&T> {
@@ -171,11 +178,15 @@ impl<T> Node<T> {
     }
 }
 
-fn pick<T>(methods: &Methods<T>, verb: Verb, is_known: impl Fn(&T) -> bool) -> Option<&T> {
+fn pick<T>(
+    methods: &Methods<T>,
+    (verb, next): (Verb, Option<Verb>),
+    is_known: impl Fn(&T) -> bool,
+) -> Option<&T> {
     let with = |wanted| {
         methods.iter().find(|(own, it)| *own == wanted && is_known(it)).map(|(_, method)| method)
     };
-    with(verb).or_else(|| with(Verb::Any))
+    with(verb).or_else(|| with(next?)).or_else(|| with(Verb::Any))
 }
 
 #[cfg(test)]

@@ -13,19 +13,17 @@ use futures_util::stream;
 use tokio::sync::watch;
 use turnpike_cluster::{Changed, WatchError};
 
-use super::actor::{Close, Compile, Flush, StageActor};
+use super::actor::{Close, Compile, Flush, StageActor, StageParts};
 use super::api_tags::ApiTags;
-use super::backend_credential;
 use super::directory::Directory;
 use super::domain_names::BasePaths;
 use super::private_access::PrivateAccess;
-use super::throttles::Throttles;
-use super::web_acls::WebAcls;
 use turnpike_catalog::{Catalog, ChangeListener, keys};
 use turnpike_http::client::Upstream;
 use turnpike_model::http::{DEFAULT, Protocol};
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::rest::DomainName;
+use turnpike_model::transparent::credential_parameter;
 use turnpike_observe::metrics;
 
 /// Maximum number of stages that are compiled at the same time.
@@ -42,8 +40,7 @@ pub struct StageSupervisor {
     reached: watch::Sender<u64>,
     /// Others that follow the catalog's changes. A commit is processed when they have seen it.
     listeners: Vec<Box<dyn ChangeListener>>,
-    throttles: Throttles,
-    web_acls: WebAcls,
+    parts: StageParts,
 }
 
 impl StageSupervisor {
@@ -68,23 +65,16 @@ impl StageSupervisor {
                 actors: HashMap::new(),
                 reached,
                 listeners,
-                throttles: Throttles::default(),
-                web_acls: WebAcls::default(),
+                parts: StageParts::default(),
             },
             receiver,
         )
     }
 
-    /// Compiles stages with these throttles, and keeps their settings up to date.
+    /// Compiles stages with these parts.
     #[must_use]
-    pub fn with_throttles(self, throttles: Throttles) -> Self {
-        Self { throttles, ..self }
-    }
-
-    /// Compiles stages with these web ACLs, and keeps them up to date.
-    #[must_use]
-    pub fn with_web_acls(self, web_acls: WebAcls) -> Self {
-        Self { web_acls, ..self }
+    pub fn with_parts(self, parts: StageParts) -> Self {
+        Self { parts, ..self }
     }
 
     /// Follows the catalog until the cluster stops. Must run in an actix arbiter.
@@ -109,7 +99,7 @@ impl StageSupervisor {
         let (usage, others): (Vec<&str>, Vec<&str>) =
             changed.keys.iter().map(|key| &*key.key).partition(|key| keys::is_usage(key));
         if others.iter().any(|key| keys::is_waf(key)) {
-            self.compile_all(self.web_acls.reload(&self.catalog)).await;
+            self.compile_all(self.parts.web_acls.reload(&self.catalog)).await;
         }
         let throttling = keys::throttling();
         for &key in &others {
@@ -123,9 +113,13 @@ impl StageSupervisor {
                 self.refresh_tags(&api).await;
             } else if let Some(id) = keys::parse_certificate(key) {
                 self.refresh_certificate(id).await;
+            } else if let Some(api) = keys::parse_service_credentials(key) {
+                let stages = self.catalog.pick_all(&keys::api_stages(&api));
+                let stages = stages.iter().map(|it| (api.clone(), StageName::new(it.name())));
+                self.compile_all(stages.collect::<Vec<_>>()).await;
             } else if key.starts_with(keys::parameters::<()>().as_str()) {
                 self.refresh_credential(key).await;
-            } else if key == throttling.as_str() && self.throttles.reload(&self.catalog) {
+            } else if key == throttling.as_str() && self.parts.throttles.reload(&self.catalog) {
                 self.compile_all(self.actors.keys().cloned().collect::<Vec<_>>()).await;
             }
         }
@@ -156,8 +150,8 @@ impl StageSupervisor {
             stages.extend(urls.iter().map(|url| (ApiId::new(url.name()), StageName::new(DEFAULT))));
             (documents.index(), stages)
         });
-        self.throttles.reload(&self.catalog);
-        self.web_acls.reload(&self.catalog);
+        self.parts.throttles.reload(&self.catalog);
+        self.parts.web_acls.reload(&self.catalog);
         let gone: Vec<_> =
             self.actors.keys().filter(|stage| !wanted.contains(stage)).cloned().collect();
         for (api, stage) in gone {
@@ -233,7 +227,7 @@ impl StageSupervisor {
         let stages = self.actors.keys().filter(|(api, stage)| {
             let served = self.directory.find(api.as_str(), stage.as_str());
             served.is_some_and(|it| it.needs_backend_credential())
-                && backend_credential::has_key(api, key)
+                && keys::parameter::<()>(&credential_parameter(api.as_str())).as_str() == key
         });
         self.compile_all(stages.cloned().collect::<Vec<_>>()).await;
     }
@@ -305,8 +299,7 @@ impl StageSupervisor {
                 api.clone(),
                 stage.clone(),
                 slot,
-                self.throttles.clone(),
-                self.web_acls.clone(),
+                self.parts.clone(),
             );
             let thread = &self.threads[self.actors.len() % self.threads.len()];
             let actor = StageActor::start_in_arbiter(thread, |_| actor);

@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::canary::{Side, Split};
 use super::compiled::CarriedOver;
-use super::compiled::{CompiledStage, Deployed, Sources};
+use super::compiled::{CompiledStage, Deployed, Sides, Sources};
 use super::directory::Directory;
 use crate::ids;
 use crate::message::{Head, Peer, Via};
@@ -59,6 +59,7 @@ impl Stages {
             stage,
             base: pick(&stage.deployment),
             canary: stage.canary.as_ref().map(|canary| pick(&canary.deployment)),
+            secrets: Default::default(),
             upstream: &self.upstream,
             identity: None,
             certificate: None,
@@ -74,7 +75,7 @@ impl Stages {
     fn compile_routes(&mut self, stage: &second::Stage) -> CompiledStage {
         let api = ApiId::new(API);
         let pick = |id: &DeploymentId| {
-            let key = keys::api_snapshot(&api, id);
+            let key = keys::deployed_api(&api, id);
             self.catalog.read(|documents| documents.pick(&key)).expect("a snapshot")
         };
         let deployment = stage.deployment.clone().expect("a deployment");
@@ -83,12 +84,15 @@ impl Stages {
             stage,
             base: pick(&deployment),
             canary: stage.canary.as_ref().map(|canary| pick(&canary.deployment)),
+            secrets: Default::default(),
             upstream: &self.upstream,
             identity: None,
             certificate: None,
         };
         self.carried_over.begin();
-        let compiled = CompiledStage::of_routes(&sources, &deployment, &mut self.carried_over);
+        let sides = Sides::new(&sources.base, sources.canary.as_ref(), false).expect("two sides");
+        let compiled =
+            CompiledStage::of_routes(&sources, &sides, &deployment, &mut self.carried_over);
         drop(self.carried_over.take_unused());
         self.carried_over.drop_unused();
         compiled.expect("compiled")

@@ -8,6 +8,7 @@ use super::throttles::Throttles;
 use turnpike_model::http::RouteSettings;
 use turnpike_model::id::{ApiId, StageName};
 use turnpike_model::rest::{MethodSetting, Verb, entry_of_method};
+use turnpike_model::service::RouteRate;
 use turnpike_model::throttling::AccountThrottle;
 
 /// The settings of a stage's methods: `*/*` or `{resource}/{VERB}` → settings.
@@ -67,6 +68,17 @@ impl Buckets {
         let limits =
             is_limited.then(|| (rate.unwrap_or(rate_limit), burst.unwrap_or(burst_limit.into())));
         self.get((key.to_owned(), Verb::Any), limits)
+    }
+
+    /// The bucket that all routes of a service with this rate share.
+    pub(super) fn of_service(
+        &mut self,
+        RouteRate { bucket, limit }: &RouteRate,
+    ) -> Option<Arc<Bucket>> {
+        let limit = limit.limit();
+        // During a rollout, a name can have several limits.
+        let name = format!("{bucket} {} {}", limit.per_second, limit.burst);
+        self.get((name, Verb::Any), Some((limit.per_second, limit.burst)))
     }
 
     fn get(&mut self, key: (String, Verb), limits: Option<(f64, i64)>) -> Option<Arc<Bucket>> {

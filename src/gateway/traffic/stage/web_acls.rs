@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use super::stage_acl::{SharedAcl, StageAcl};
 use turnpike_catalog::{Catalog, Error, keys};
 use turnpike_model::id::{ApiId, StageName};
-use turnpike_model::waf::{Kind, Resource, parse_arn};
+use turnpike_model::waf::{Kind, Referenced, Resource, parse_arn};
 use turnpike_waf::{Activity, WebAcl};
 
 type Stage = (ApiId, StageName);
@@ -61,9 +61,16 @@ impl WebAcls {
     }
 
     /// The web ACL of a stage.
-    pub(super) fn of_stage(&self, api: &ApiId, stage: &StageName) -> Option<Box<StageAcl>> {
+    pub(super) fn of_stage(&self, api: &ApiId, stage: &StageName) -> Option<StageAcl> {
         let shared = Arc::clone(self.state().by_stage.get(&(api.clone(), stage.clone()))?);
-        Some(Box::new(StageAcl::new(shared)))
+        Some(StageAcl::new(shared))
+    }
+
+    /// Compiles a web ACL that the catalog does not have.
+    pub(super) fn unstored(&self, (acl, referenced): (Resource, Referenced)) -> StageAcl {
+        let compiled =
+            WebAcl::compile(&acl, &referenced, &self.activity.geo).map_err(|it| it.to_string());
+        StageAcl::new(Arc::new(SharedAcl::new(acl.arn, acl.name, compiled, self.activity.clone())))
     }
 
     /// Compiles the web ACLs that have changed. Returns the stages that must be compiled again.

@@ -20,4 +20,4 @@ mod tests;
 pub(crate) use inspection::{Check, Parts};
 pub(crate) use signature::Signature;
 pub(crate) use values::Values;
-pub use version::{ManagedGroup, ManagedRule, Version};
+pub use version::{ATTACK_GROUPS, ManagedGroup, ManagedRule, Version, attack_rules};

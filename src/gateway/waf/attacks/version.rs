@@ -50,6 +50,19 @@ pub struct ManagedRule {
     test: Test<String>,
 }
 
+/// The managed groups that a service's `attacks` uses.
+pub const ATTACK_GROUPS: [&str; 3] = [
+    "AWSManagedRulesCommonRuleSet",
+    "AWSManagedRulesKnownBadInputsRuleSet",
+    "AWSManagedRulesSQLiRuleSet",
+];
+
+/// The names of the rules in the latest version of a managed group.
+pub fn attack_rules(group: &str) -> impl Iterator<Item = &'static str> {
+    let found = Version::numbered(Version::LATEST).groups.get(group);
+    found.into_iter().flat_map(|group| &group.rules).map(|rule| rule.name.as_str())
+}
+
 impl Version {
     /// The number of the version that a definition gets when it is saved.
     pub const LATEST: usize = FILES.len();

@@ -48,6 +48,7 @@ pub(super) fn deploy(url: &FunctionUrl, function: &str) -> Edit {
         tags: Default::default(),
         history: Default::default(),
         is_managed: true,
+        service: None,
     };
     Edit::new()
         .discard_below(&keys::api(&url.id))
@@ -78,6 +79,7 @@ fn api(url: &FunctionUrl, region: &str) -> Api {
         tags: Default::default(),
         region: Some(region.to_owned()),
         cors,
+        file: None,
     }
 }
 

@@ -8,8 +8,6 @@ mod ids;
 mod keeping;
 mod parts;
 
-use std::collections::HashMap;
-
 use serde_json::{Value, json};
 
 use super::changes::missing;
@@ -18,7 +16,7 @@ use super::{Target, apis, deployments, find_api};
 use crate::apigateway::access::check_imported_tags;
 use crate::apigateway::imports::with_preview;
 use crate::definition::cors;
-use crate::openapi::annotations::{self, Previous};
+use crate::openapi::annotations::{self, Previous, bound};
 use crate::openapi::import::http::{self, HttpDescription};
 use crate::openapi::import::{Options, Report};
 use crate::own_tags;
@@ -27,7 +25,7 @@ use turnpike_catalog::{Edit, keys};
 use turnpike_control::Context;
 use turnpike_control::system_tags;
 use turnpike_control::wire::{Answer, Error, Members};
-use turnpike_model::annotations::{Annotations, Declarations};
+use turnpike_model::annotations::Annotations;
 use turnpike_model::http::{Protocol, Snapshot};
 use turnpike_model::id::ApiId;
 use turnpike_model::tags::TagHolder;
@@ -174,17 +172,4 @@ impl Target<'_> {
         });
         links.collect()
     }
-}
-
-/// Ties a document's annotations to the routes and models that it has become.
-fn bound(mut read: Annotations, api: &Snapshot) -> Annotations {
-    let routes = api.routes.iter().filter_map(|found| {
-        let (path, method) = found.route.rest_view()?;
-        Some(((path, method.verb), (found.route.id.to_string(), Declarations::of(&method))))
-    });
-    let routes: HashMap<_, _> = routes.collect();
-    let models = api.rest_view_of(Vec::new()).models;
-    let route = |path: &str, verb| routes.get(&(path, verb)).cloned();
-    annotations::bind(&mut read, &api.api.id, route, &models);
-    read
 }

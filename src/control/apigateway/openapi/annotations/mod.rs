@@ -19,6 +19,7 @@ use operations::Reader;
 pub(crate) use operations::concrete;
 pub(crate) use schemas::{COMPONENTS, Converter};
 pub(crate) use security::{KEY_HEADER, is_gateway_key};
+pub use storage::bound;
 pub(crate) use storage::{
     AnnotationsChange, Previous, TOO_LARGE, bind, fits, merged, model_fingerprint, part_fingerprint,
 };

@@ -1,11 +1,12 @@
 //! Ties annotations to the methods and models of an API, and stores them.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 
 use aws_lc_rs::digest::{SHA256, digest};
 
 use turnpike_catalog::{Catalog, Edit, Error, Key, Stored};
 use turnpike_model::annotations::{Annotations, Declarations};
+use turnpike_model::http::Snapshot;
 use turnpike_model::id::ApiId;
 use turnpike_model::rest::{Location, Model, Verb};
 
@@ -84,6 +85,19 @@ pub(crate) fn bind<'a>(
     });
     let models = models.into_iter().map(|it| (it.name.clone(), model_fingerprint(api, it)));
     annotations.models = models.collect();
+}
+
+/// Ties a document's annotations to the routes and models that it has become.
+pub fn bound(mut read: Annotations, api: &Snapshot) -> Annotations {
+    let routes = api.routes.iter().filter_map(|found| {
+        let (path, method) = found.route.rest_view()?;
+        Some(((path, method.verb), (found.route.id.to_string(), Declarations::of(&method))))
+    });
+    let routes: HashMap<_, _> = routes.collect();
+    let models = api.rest_view_of(Vec::new()).models;
+    let route = |path: &str, verb| routes.get(&(path, verb)).cloned();
+    bind(&mut read, &api.api.id, route, &models);
+    read
 }
 
 /// Adds the annotations of a merged document to those that an API has.

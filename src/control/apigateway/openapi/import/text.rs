@@ -104,6 +104,10 @@ fn told(error: &DeserializeError, text: &str) -> String {
 
 /// The variables that AWS knows in imported documents (docs/internals/aws/openapi.md#imports).
 fn substitute(text: &str, options: &Options) -> String {
+    // A service's document is read for no region, and its text is never a template.
+    if options.region.is_empty() {
+        return text.to_owned();
+    }
     let partition = match options.region.split('-').next() {
         Some("cn") => "aws-cn",
         _ if options.region.starts_with("us-gov-") => "aws-us-gov",

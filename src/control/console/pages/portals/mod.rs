@@ -6,7 +6,7 @@ pub(super) mod settings;
 pub(super) mod site;
 
 use super::prelude::*;
-use crate::selling::new_portal;
+use turnpike_model::portal::new_portal;
 
 /// The operation that lists portals.
 pub(super) const LIST: &str = "apigatewayv2 ListPortals GET /v2/portals";

@@ -18,8 +18,8 @@ use std::sync::Arc;
 use http::StatusCode;
 use tokio::time::Instant;
 
-use super::Backends;
 use super::state::{Admitted, AuthorizerAnswer, Outcome, Routed};
+use super::{Backends, cors};
 use crate::authorizer::{Denied, Permission};
 use crate::message::{Details, Refusal};
 use crate::stage::CompiledAuthorizer;
@@ -37,7 +37,9 @@ pub(super) async fn admit(
     outcome: &mut Outcome,
 ) -> Result<Admitted, Refusal> {
     closure::check(&routed, outcome.context())?;
-    if routed.method.authorization == AuthorizationType::None {
+    if routed.method.authorization == AuthorizationType::None
+        || cors::needs_no_token(&routed, outcome.context())
+    {
         resource_policy::admit(&routed, "everybody", outcome)?;
         return Ok(Admitted(routed));
     }

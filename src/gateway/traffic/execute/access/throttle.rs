@@ -16,7 +16,7 @@ pub(crate) async fn pass(keyed: Keyed, outcome: &mut Outcome) -> Result<Keyed, R
     if let Some(key) = &keyed.key {
         pass_key(key, &routed.method, outcome).await?;
     }
-    if routed.method.staged.throttle.is_some() && routed.method.route.is_none() {
+    if routed.method.staged.throttle.is_some() && !precedes_authorization(&routed.method) {
         pass_stage(&routed.method, outcome).await?;
     }
     if outcome.has_readings && has_method_rates(outcome.context()) {
@@ -54,19 +54,24 @@ pub(crate) async fn pass_others(
             }
         }
     }
+    let mut passed = Vec::from_iter(own.own_throttle());
     for method in others {
-        if let Some(bucket) = method.own_throttle()
-            && let Err((_, shortage)) = bucket.admit_before(None).await
-        {
+        let is_new = |bucket: &&Bucket| !passed.iter().any(|it| std::ptr::eq(*it, *bucket));
+        let Some(bucket) = method.own_throttle().filter(is_new) else { continue };
+        if let Err((_, shortage)) = bucket.admit_before(None).await {
             return Err(throttled(method, bucket, shortage, outcome));
         }
+        passed.push(bucket);
     }
     Ok(())
 }
 
 /// Whether a request needs the stage's token before the caller is authorized, as in an HTTP API.
+/// In a transparent API, strangers must not use up the callers' rate.
 pub(crate) fn precedes_authorization(method: &CompiledMethod) -> bool {
-    method.staged.throttle.is_some() && method.route.is_some()
+    method.staged.throttle.is_some()
+        && method.route.is_some()
+        && method.integration.forwarding().is_none()
 }
 
 /// Takes a token from the plan's bucket, if the request counts in a plan.

@@ -250,7 +250,7 @@ pub(super) async fn keep(
     let Some(ttl) = lifetime(reply, policy, outcome) else { return Ok(()) };
     let Some(variant) = variants::of(reply, policy, outcome) else { return Ok(()) };
     // A transparent API must not hold back the pieces of a stream.
-    if outcome.context().public.is_some() && reply.body.length().is_none() {
+    if outcome.context().kind.public().is_some() && reply.body.length().is_none() {
         return Ok(());
     }
     // Without room to gather it, the response is streamed.

@@ -45,7 +45,7 @@ pub(super) fn key(policy: &CachePolicy, context: &Context) -> Option<Arc<str>> {
     let request = [
         method.unwrap_or_default(),
         // The backend of a transparent API makes its links from the public address.
-        context.public.as_ref().map(|public| public.url()).unwrap_or_default(),
+        context.kind.public().map(|public| public.url()).unwrap_or_default(),
         head.uri.query().map(|query| format!("?{query}")).unwrap_or_default(),
         headers::connection_options(&head.headers),
         other_headers,

@@ -56,7 +56,7 @@ pub(super) async fn call(
     }
     exchange.holder = routed.request.holder();
     exchange.is_copy = outcome.is_copy;
-    if outcome.context().public.is_some() {
+    if outcome.context().kind.public().is_some() {
         transparent::begin_exchange(call, &mut exchange, outcome)?;
     } else {
         exchange.consume_body();
@@ -74,7 +74,7 @@ pub(super) async fn call(
     if let Some(extension) = &exchange.extension {
         protocol::conclude(extension, call, &mut answer, group.as_deref(), outcome);
     }
-    if outcome.context().public.is_some() {
+    if outcome.context().kind.public().is_some() {
         conclude_transparent(&mut answer, call, &exchange, outcome);
     }
     if matches!(answer.body, Body::Stream { .. }) {

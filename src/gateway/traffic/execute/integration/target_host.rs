@@ -17,7 +17,7 @@ pub(super) fn naming(call: &Call, context: &Context) -> Box<TargetNaming> {
         return TargetNaming::new(|_| {});
     }
     let forwarding = method.and_then(|method| method.integration.forwarding());
-    let Some(public) = forwarding.and(context.public.as_deref()) else {
+    let Some(public) = forwarding.and(context.kind.public()) else {
         // A private integration has given the caller's host to the listener's rules.
         return TargetNaming::new(|call| call.headers.remove(Known::Host));
     };

@@ -20,7 +20,7 @@ pub(in crate::execute) fn judge(directory: &Directory, owner: &Local<Owner>) -> 
             if !passes_policy(directory, &admission, &stage) {
                 return None;
             }
-            if stage.web_acl.is_some() && !admission.is_for(Local::shared(&stage)) {
+            if !stage.web_acls.is_empty() && !admission.is_for(Local::shared(&stage)) {
                 let located = admission.at(&stage);
                 let mut outcome = Outcome::new(owner, &located.request, Instant::now());
                 match Box::pin(web_acl::is_blocked(directory, &located, &mut outcome)).await {

@@ -152,7 +152,9 @@ pub(super) fn stage_arn(context: &Context) -> String {
     let (Some(stage), region) = (context.stage(), context.region()) else { return String::new() };
     let apis = match context.kind {
         ApiKind::Rest => "::/restapis/",
-        ApiKind::Http | ApiKind::FunctionUrl | ApiKind::WebSocket(_) => "::/apis/",
+        ApiKind::Http | ApiKind::Transparent(_) | ApiKind::FunctionUrl | ApiKind::WebSocket(_) => {
+            "::/apis/"
+        }
     };
     let (api, name) = (stage.api.as_str(), stage.name.as_str());
     ["arn:", arn::partition(region), ":apigateway:", region, apis, api, "/stages/", name].concat()

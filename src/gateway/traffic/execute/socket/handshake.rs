@@ -124,7 +124,7 @@ impl Execute {
         outcome: &mut Outcome,
     ) -> Result<(), Refusal> {
         check_address(located)?;
-        if let Some(rest) = web_acl::inspect_head(located, outcome)? {
+        if let Some(rest) = web_acl::inspect_head(located, 0, outcome)? {
             Box::pin(web_acl::inspect_rest(located, rest, &self.backends, outcome)).await?;
         }
         host::replace_foreign(&self.directory, located, outcome);

@@ -1,5 +1,8 @@
 //! The kinds of API that the phases distinguish.
 
+use std::rc::Rc;
+
+use super::public_address::PublicAddress;
 use super::socket_event::SocketEvent;
 
 /// The kind of API that a request is for.
@@ -9,6 +12,8 @@ pub(crate) enum ApiKind {
     Rest,
     /// An HTTP API.
     Http,
+    /// A service or an HTTP API that passes messages on unchanged, with the address that the caller has used.
+    Transparent(Rc<PublicAddress>),
     /// A function URL.
     FunctionUrl,
     /// A WebSocket API, with the event that the request stands for.
@@ -16,10 +21,15 @@ pub(crate) enum ApiKind {
 }
 
 impl ApiKind {
-    /// Whether the API is an HTTP API, or a function URL, which is like one unless
+    /// Whether the API is an HTTP API, or of a kind that is like one unless `execute::transparent` or
     /// `execute::function_url` says otherwise.
     pub(crate) fn is_http(&self) -> bool {
-        matches!(self, Self::Http | Self::FunctionUrl)
+        matches!(self, Self::Http | Self::Transparent(_) | Self::FunctionUrl)
+    }
+
+    /// The address that the caller has used, if the API is transparent.
+    pub(crate) fn public(&self) -> Option<&PublicAddress> {
+        if let Self::Transparent(address) = self { Some(address) } else { None }
     }
 
     /// Whether the request is for a function URL.
@@ -29,7 +39,7 @@ impl ApiKind {
 
     /// Whether the request's only ID is the short one.
     pub(crate) fn has_short_ids(&self) -> bool {
-        matches!(self, Self::Http)
+        matches!(self, Self::Http | Self::Transparent(_))
     }
 
     /// Whether the API is a WebSocket API.

@@ -380,7 +380,7 @@ impl Outcome {
         match self.context.kind {
             ApiKind::Rest => self.mark_for_rest_api(reply),
             ApiKind::FunctionUrl => {}
-            ApiKind::Http => self.mark_for_http_api(reply),
+            ApiKind::Http | ApiKind::Transparent(_) => self.mark_for_http_api(reply),
             ApiKind::WebSocket(_) => self.mark_event(reply),
         }
         self.report_limits(&mut reply.headers);

@@ -5,6 +5,7 @@ use std::cell::RefCell;
 
 use super::context::Context;
 use crate::message::Head;
+use crate::stage::BackendCredential;
 use turnpike_http::{Headers, RequestUri};
 use turnpike_mapping::parameters::Source;
 use turnpike_mapping::query;
@@ -29,7 +30,12 @@ pub(crate) fn all(context: &Context) -> Vec<String> {
     };
     let of_authorizer = context.authorized().and_then(|it| it.permission.usage_key.as_deref());
     context.key.as_ref().map(|key| key.value()).into_iter().chain(of_authorizer).for_each(add);
-    context.stage().and_then(|stage| stage.backend_credential.as_deref()).into_iter().for_each(add);
+    let forwarding = context.method().and_then(|method| method.integration.forwarding());
+    if let Some((_, BackendCredential::Value(value))) =
+        forwarding.and_then(|it| it.credential.as_ref())
+    {
+        add(value);
+    }
     masked_head(context, add);
     secrets.into_inner()
 }

@@ -21,7 +21,7 @@ fn capped<T: Ord + Copy>(value: T, cap: Option<T>) -> T {
 /// The maximum length of a request's body, in bytes. `usual` is the limit of other APIs.
 #[inline]
 pub(in crate::execute) fn body_limit(context: &Context, usual: u64) -> u64 {
-    match context.public.as_ref().and_then(|_| context.deployed()?.transparency()) {
+    match context.kind.public().and_then(|_| context.deployed()?.transparency()) {
         Some(settings) => capped(settings.max_request, context.owner().caps.request),
         None => usual,
     }
@@ -80,7 +80,7 @@ pub(in crate::execute) fn tunnel_limits(context: &Context) -> Option<(Duration, 
 /// Describes the limit that has ended a request to a transparent API, with the name of its setting.
 #[inline]
 pub(in crate::execute) fn exceeded_limit(refusal: &Refusal, context: &Context) -> Option<String> {
-    context.public.as_ref().and_then(|_| describe(refusal, context))
+    context.kind.public().and_then(|_| describe(refusal, context))
 }
 
 #[cold]

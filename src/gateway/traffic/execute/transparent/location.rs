@@ -27,7 +27,7 @@ pub(in crate::execute) fn correct_locations(
     context: &Context,
 ) {
     let forwarding = context.method().and_then(|method| method.integration.forwarding());
-    let Some((forwarding, public)) = forwarding.zip(context.public.as_deref()) else { return };
+    let Some((forwarding, public)) = forwarding.zip(context.kind.public()) else { return };
     let target = exchange.extension.as_ref().and_then(|extension| extension.responder.get());
     let backend = Responder { origin: &call.origin, target, base_path: &forwarding.base_path };
     for name in ["Location", "Content-Location"] {

@@ -11,7 +11,7 @@ use turnpike_model::transparent::BackendHost;
 /// Addresses a call to the backend's own host, if that is the setting or the backend has rejected this
 /// public host before.
 pub(super) fn choose(call: &mut Call, forwarding: &Forwarding, context: &Context) {
-    let Some(public) = &context.public else { return };
+    let Some(public) = context.kind.public() else { return };
     // Any site can make its own name lead to the node, and its pages must not pass for the backend's.
     if !public.is_known && forwarding.host == BackendHost::Public {
         return;
@@ -54,7 +54,7 @@ pub(in crate::execute) fn readdress(call: &mut Call, former: &str) {
 pub(in crate::execute) fn fall_back_to_own_host(call: &mut Call, outcome: &mut Outcome) -> bool {
     let context = outcome.context();
     let (Some(CompiledIntegration::Http(http)), Some(public)) =
-        (context.method().map(|method| &method.integration), &context.public)
+        (context.method().map(|method| &method.integration), context.kind.public())
     else {
         return false;
     };

@@ -6,12 +6,13 @@ use bytes::Bytes;
 
 use super::{limits, own_host};
 use crate::execute::headers::{is_of_hop, is_replaced, source_ip, write_forwarded_hop};
-use crate::execute::state::{Context, NamedStage, Outcome, PublicAddress};
+use crate::execute::state::{ApiKind, Context, NamedStage, Outcome, PublicAddress};
 use crate::message::{Head, Refusal, Request};
+use crate::stage::BackendCredential;
 use turnpike_http::client::backend::{Call, Exchange};
 use turnpike_http::{Body, FieldValue, Headers, Known, Name};
 use turnpike_mapping::path::normalized_within_segments;
-use turnpike_model::transparent::{BackendHost, credential_parameter};
+use turnpike_model::transparent::BackendHost;
 
 /// The headers from which frameworks take the caller's address or their own public URL.
 const ABOUT_THE_ADDRESS: [&str; 11] = [
@@ -40,7 +41,7 @@ pub(in crate::execute) fn enter(
     let public = PublicAddress::of(request, named, outcome.context().owner());
     // The backend gets an escaped slash as it is, so routes must not take it for a separator.
     let path = normalized_within_segments(&public.path).unwrap_or_else(|| public.path.clone());
-    outcome.context_mut().public = Some(Rc::new(public));
+    outcome.context_mut().kind = ApiKind::Transparent(Rc::new(public));
     remove_connection_options(request);
     path.into()
 }
@@ -132,22 +133,20 @@ pub(in crate::execute) fn begin_exchange(
     exchange.is_live = !exchange.is_buffered;
     // The extension records the target that responds, whose address a `Location` may name.
     exchange.extension.get_or_insert_default();
-    let settings = context.deployed().and_then(|deployed| deployed.transparency());
-    let Some((header, stage)) =
-        settings.and_then(|it| it.credential_header.as_deref()).zip(context.stage())
-    else {
-        return Ok(());
-    };
+    let credential = method.integration.forwarding().and_then(|it| it.credential.as_ref());
+    let Some((header, credential)) = credential else { return Ok(()) };
     call.headers.retain(|name| !name.resembles(header));
-    // Anyone can send a preflight request without a key.
-    if method.api_key_required && context.key.is_none() && call.method == "OPTIONS" {
-        return Ok(());
-    }
-    let value = stage.backend_credential.as_deref().and_then(FieldValue::new).ok_or_else(|| {
+    let value = match credential {
+        // Anyone can send a preflight request.
+        _ if call.method == "OPTIONS" && context.is_unchecked() => return Ok(()),
+        BackendCredential::Withheld => return Ok(()),
+        BackendCredential::Missing => None,
+        BackendCredential::Value(value) => FieldValue::new(value),
+    };
+    let value = value.ok_or_else(|| {
         Refusal::configuration(format_args!(
-            "the parameter {} is missing or is not a header's value; store the backend's credential \
-             with `turnpike import --backend-credential-file`",
-            credential_parameter(stage.api.as_str())
+            "the backend's credential is missing or is not a header's value; store it with `turnpike \
+             apply`, or with `turnpike import --backend-credential-file`"
         ))
     })?;
     call.headers.append(Name::parsed(header.as_bytes()), value);

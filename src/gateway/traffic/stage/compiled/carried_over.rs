@@ -9,6 +9,7 @@ use super::kept_deployments::{Inputs, Kept, KeptDeployments};
 use super::method::StageSettings;
 use super::monitoring::Logging;
 use super::permission_caches::PermissionCaches;
+use crate::stage::bucket::Bucket;
 use crate::stage::cache::{self, Cache, CachePolicy, KeyChoice};
 use crate::stage::canary::Side;
 use crate::stage::measurement::Measurement;
@@ -18,6 +19,7 @@ use turnpike_catalog::Error;
 use turnpike_model::http::{self, RouteKey, RouteSettings};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
 use turnpike_model::rest::{Canary, Flushes, Method, SnapshotResource, Strings, Trial};
+use turnpike_model::service::RouteRate;
 use turnpike_observe::method_metrics::{MethodLabels, cache_counters};
 
 /// State of a stage that outlives its compiled form.
@@ -146,29 +148,35 @@ impl CarriedOver {
         (staged, settings)
     }
 
+    /// The bucket of a service, or of some of its routes.
+    pub(super) fn service_bucket(&mut self, rate: &RouteRate) -> Option<Arc<Bucket>> {
+        self.buckets.of_service(rate)
+    }
+
     /// How the stage caches the responses of an HTTP API's route. Not at all if its authorizer has no
     /// identity sources, so that callers can't be told apart.
     pub(super) fn route_cache(
         &self,
-        (api, stage): (&ApiId, &http::Stage),
-        inputs: &Inputs,
+        (api, stage): (&ApiId, &StageName),
+        (inputs, settings): (&Inputs, &http::ResponseCache),
         key: &str,
         authorizer: Option<&CompiledAuthorizer>,
     ) -> Option<CachePolicy> {
-        let ((_, side), settings) = (inputs.cache?, stage.cache()?);
+        let (_, side) = inputs.cache?;
         if authorizer.is_some_and(|authorizer| authorizer.sources.is_empty()) {
             return None;
         }
         let (verb, resource) = RouteKey::parse(key)?.as_method();
         let labels = MethodLabels {
             api: api.as_str(),
-            stage: &side.counted(&stage.name),
+            stage: &side.counted(stage),
             method: verb.as_str(),
             resource,
         };
-        let scope = format!("{}\n{:?}\n{settings:?}\n{key}", inputs.deployment, inputs.variables);
+        let Inputs { deployment, variables, restriction, .. } = inputs;
+        let scope = format!("{deployment}\n{variables:?}\n{restriction:?}\n{settings:?}\n{key}");
         Some(
-            CachePolicy::of_route(self.cache.as_ref()?, &settings, scope)
+            CachePolicy::of_route(self.cache.as_ref()?, settings, scope)
                 .counted(cache_counters(&labels)),
         )
     }

@@ -138,7 +138,7 @@ impl Deployed {
             open_preflights: OpenPreflights::of_methods(snapshot),
             size: shared.size,
             router,
-            guards: Guards::new(&all, MethodGuard::of_methods(snapshot, variables)),
+            guards: Guards::new(&all, MethodGuard::of_methods(snapshot, variables), false),
             routes: None,
             http: None,
         }

@@ -47,7 +47,11 @@ pub(crate) struct Folded {
 
 impl Guards {
     /// Takes a REST API's methods or an HTTP API's routes, and their guards in the same order.
-    pub(super) fn new(methods: &[Arc<CompiledMethod>], guards: Vec<MethodGuard>) -> Self {
+    pub(super) fn new(
+        methods: &[Arc<CompiledMethod>],
+        guards: Vec<MethodGuard>,
+        get_includes_head: bool,
+    ) -> Self {
         debug_assert_eq!(methods.len(), guards.len());
         let covers = |own: &MethodGuard, other| own.covers(other) && own.maps_like(other, |_| true);
         let are_mixed = guards.first().is_some_and(|first| {
@@ -66,7 +70,7 @@ impl Guards {
                 || methods.iter().any(|it| it.own_throttle().is_some()),
             programs: guards.iter().map(MethodGuard::program).cloned().collect(),
             folded: (are_mixed || have_rates || have_keys || hide_headers && are_several)
-                .then(|| Box::new(Folded::new(methods, guards))),
+                .then(|| Box::new(Folded::new(methods, guards, get_includes_head))),
         }
     }
 
@@ -95,8 +99,13 @@ impl CompiledMethod {
 }
 
 impl Folded {
-    fn new(methods: &[Arc<CompiledMethod>], guards: Vec<MethodGuard>) -> Self {
+    fn new(
+        methods: &[Arc<CompiledMethod>],
+        guards: Vec<MethodGuard>,
+        get_includes_head: bool,
+    ) -> Self {
         let mut folded = Self {
+            routers: [(); 2].map(|()| Router::new(get_includes_head)),
             default_route: methods.iter().find(|it| it.is_default_route()).cloned(),
             guards: methods.iter().map(|it| it.number).zip(guards).collect(),
             ..Self::default()

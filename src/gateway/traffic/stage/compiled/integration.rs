@@ -77,6 +77,17 @@ pub struct Forwarding {
     pub rejected_host: ArcSwapOption<String>,
     /// The timeout that the operator has chosen, on the integration or in the API's tag.
     pub chosen_timeout: Option<Duration>,
+    /// The header that callers cannot set, and the credential that the backend gets in it.
+    pub(crate) credential: Option<(String, BackendCredential)>,
+}
+
+/// The value of the header for a backend's credential.
+pub(crate) enum BackendCredential {
+    Value(String),
+    /// None, because the API's credentials are for other backends.
+    Withheld,
+    /// It should have a value, so requests fail.
+    Missing,
 }
 
 /// A response without an endpoint.

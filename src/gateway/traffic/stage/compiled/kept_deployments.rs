@@ -11,6 +11,7 @@ use crate::stage::throttle::MethodSettings;
 use turnpike_model::http::{ResponseCache, RouteSettings};
 use turnpike_model::id::DeploymentId;
 use turnpike_model::rest::Strings;
+use turnpike_model::service::BackendSecrets;
 
 /// Everything that a compiled deployment depends on.
 #[derive(PartialEq)]
@@ -25,6 +26,10 @@ pub(crate) struct Inputs {
     pub(super) settings: Settings,
     /// The commits that wrote the client certificate for backends, and its key.
     pub(super) certificate: Option<[u64; 2]>,
+    /// The credentials for backends.
+    pub(super) secrets: BackendSecrets,
+    /// If a service has a canary, this side and the deployments of both, which restrict each other.
+    pub(super) restriction: Option<(Side, [DeploymentId; 2])>,
     /// The size of the response cache, and the side that its hits are counted for. None without a
     /// cache: then both sides can share a compiled deployment, and a promotion compiles nothing.
     pub(super) cache: Option<(u64, Side)>,

@@ -27,6 +27,7 @@ mod rights;
 mod routes;
 mod service;
 mod side_metrics;
+mod sides;
 mod templates;
 mod transparent;
 
@@ -44,8 +45,10 @@ use crate::message::Head;
 use carried_over::SideContext;
 use kept_deployments::{Inputs, Settings};
 use method::{Models, Shared};
+use transparent::Credentials;
 use turnpike_catalog::{Document, EncodedDocument, Error};
 use turnpike_http::client::{Identity, Kinds, Upstream};
+use turnpike_model::access::RoutePattern;
 use turnpike_model::connection::{ConnectionId, PASSTHROUGH_TAG, is_resumable, stream_lifetime};
 use turnpike_model::cost::Costs;
 use turnpike_model::http::{self, RouteSettings};
@@ -54,6 +57,7 @@ use turnpike_model::rest::{
     self, Canary, History, Method, PastDeployment, Snapshot, SnapshotResource, Stage, Strings,
     USAGE_IDENTIFIER_TAG, UsageIdentifier,
 };
+use turnpike_model::service::{BackendSecrets, DeployedApi};
 use turnpike_observe::access_log::{AccessLog, needs_details};
 
 pub use authorizer::{CompiledAuthorizer, PermissionCache};
@@ -67,6 +71,7 @@ pub use deployed::Deployed;
 pub use gateway_responses::{CompiledGatewayResponse, GatewayResponses};
 pub use http_api::HttpApi;
 pub use http_route::{HttpRoute, HttpTarget, Mappings, Payload, TargetKind};
+pub(crate) use integration::BackendCredential;
 pub use integration::{CompiledHttp, CompiledIntegration, CompiledMock, Forwarding, Host};
 pub use lambda::CompiledLambda;
 pub use method::{BodyModel, CompiledMethod, Required, StageSettings};
@@ -77,6 +82,7 @@ pub use rights::Rights;
 pub use routes::{CONNECT, CompiledRoute, DISCONNECT, MessageModels, Routes};
 pub use service::CompiledAws;
 pub use side_metrics::SideMetrics;
+pub(super) use sides::Sides;
 pub use templates::{Chosen, TemplateChoice, accepted, media_type};
 
 /// A stage as requests see it. Never changed, only replaced.
@@ -111,12 +117,10 @@ pub struct CompiledStage {
     pub(crate) is_function_url: bool,
     /// Whether either side names its key sources, as every transparent API does.
     pub(crate) names_key_sources: bool,
-    /// The stored credential for the backends of a transparent API.
-    pub(crate) backend_credential: Option<String>,
     /// The maximum duration of a stream or a connection.
     pub(crate) stream_lifetime: Option<Duration>,
-    /// The web ACL, if one is associated.
-    pub(crate) web_acl: Option<Box<StageAcl>>,
+    /// A service's firewall, and then the web ACL that is associated. A request has to pass both.
+    pub(crate) web_acls: Vec<StageAcl>,
     /// The settings in the API's current tags.
     pub(crate) api_tags: ApiTags,
     /// The metrics of requests to the stage's own deployment.
@@ -131,6 +135,8 @@ pub(super) struct Sources<'a, S, T> {
     /// The snapshots are decoded only if they have to be compiled.
     pub(super) base: EncodedDocument<T>,
     pub(super) canary: Option<EncodedDocument<T>>,
+    /// The credentials for the backends of a transparent API.
+    pub(super) secrets: BackendSecrets,
     /// The settings of connections to backends.
     pub(super) upstream: &'a Upstream,
     /// The client certificate for backends.
@@ -146,6 +152,10 @@ impl<S, T: Document> Sources<'_, S, T> {
     }
 }
 
+/// Compiles the deployment of one side.
+type Compiler<'a, T> =
+    &'a dyn Fn(Side, &EncodedDocument<T>, &Inputs, &mut CarriedOver) -> Result<Deployed, Error>;
+
 /// What stages of both versions have in common.
 struct Common<'a> {
     api: &'a ApiId,
@@ -159,6 +169,7 @@ struct Common<'a> {
     access_log: Option<&'a rest::AccessLog>,
     canary: Option<&'a Canary>,
     tags: &'a Strings,
+    is_service: bool,
 }
 
 impl CompiledStage {
@@ -181,13 +192,19 @@ impl CompiledStage {
             access_log: stage.access_log.as_ref(),
             canary: stage.canary.as_ref(),
             tags: &stage.tags,
+            is_service: false,
         };
-        Self::compile(sources, &common, compile_methods, carried_over)
+        let compile =
+            |_, snapshot: &EncodedDocument<Snapshot>, inputs: &Inputs, kept: &mut CarriedOver| {
+                Ok(compile_methods(&snapshot.read()?, sources, inputs, kept))
+            };
+        Self::compile(sources, &common, &compile, carried_over)
     }
 
     /// Compiles a stage of an API of V2 in the same way. `deployment` is what it serves.
     pub(super) fn of_routes(
-        sources: &Sources<'_, http::Stage, http::Snapshot>,
+        sources: &Sources<'_, http::Stage, DeployedApi>,
+        sides: &Sides<'_>,
         deployment: &DeploymentId,
         carried_over: &mut CarriedOver,
     ) -> Result<Self, Error> {
@@ -209,15 +226,20 @@ impl CompiledStage {
             access_log: stage.access_log.as_ref(),
             canary: stage.canary.as_ref(),
             tags: &stage.tags,
+            is_service: stage.service.is_some(),
         };
-        Self::compile(sources, &common, compile_routes, carried_over)
+        let compile =
+            |side, _: &EncodedDocument<DeployedApi>, inputs: &Inputs, kept: &mut CarriedOver| {
+                Ok(compile_routes(sides.get(side)?, sources, inputs, kept))
+            };
+        Self::compile(sources, &common, &compile, carried_over)
     }
 
     /// Compiles each side of a stage whose inputs have changed.
     fn compile<S, T: Document>(
         sources: &Sources<'_, S, T>,
         common: &Common<'_>,
-        compile: fn(&T, &Sources<'_, S, T>, &Inputs, &mut CarriedOver) -> Deployed,
+        compile: Compiler<'_, T>,
         carried_over: &mut CarriedOver,
     ) -> Result<Self, Error> {
         let mut deploy = |side, id: &DeploymentId, snapshot: &EncodedDocument<T>, variables| {
@@ -227,11 +249,14 @@ impl CompiledStage {
                 variables,
                 settings: common.settings.clone(),
                 certificate: sources.certificate,
+                secrets: sources.secrets.clone(),
+                restriction: common
+                    .canary
+                    .filter(|_| common.is_service)
+                    .map(|canary| (side, [common.deployment.clone(), canary.deployment.clone()])),
                 cache: carried_over.cache_size(common.canary, side).map(|size| (size, side)),
             };
-            carried_over.deployed(inputs, |carried_over, inputs| {
-                Ok(compile(&snapshot.read()?, sources, inputs, carried_over))
-            })
+            carried_over.deployed(inputs, |kept, inputs| compile(side, snapshot, inputs, kept))
         };
         let canary = common.canary.zip(sources.canary.as_ref()).map(|(canary, snapshot)| {
             deploy(Side::Canary, &canary.deployment, snapshot, overridden(common.variables, canary))
@@ -281,7 +306,6 @@ impl CompiledStage {
             is_transparent,
             is_function_url: is_url_id(api.as_str()),
             names_key_sources,
-            backend_credential: None,
             base,
             latest_deployment: common.history.iter().next_back().cloned(),
             is_traced,
@@ -291,7 +315,7 @@ impl CompiledStage {
             canary,
             usage_identifier,
             stream_lifetime: stream_lifetime(tags),
-            web_acl: None,
+            web_acls: Vec::new(),
             api_tags: ApiTags::default(),
         }
     }
@@ -324,9 +348,8 @@ impl CompiledStage {
             is_transparent: false,
             is_function_url: false,
             names_key_sources: false,
-            backend_credential: None,
             stream_lifetime: None,
-            web_acl: None,
+            web_acls: Vec::new(),
             api_tags: ApiTags::default(),
         }
     }
@@ -465,8 +488,8 @@ fn compile_methods(
 
 /// Compiles a deployment of an HTTP or a WebSocket API for one side of a stage.
 fn compile_routes(
-    snapshot: &http::Snapshot,
-    sources: &Sources<'_, http::Stage, http::Snapshot>,
+    DeployedApi { snapshot, service }: &DeployedApi,
+    sources: &Sources<'_, http::Stage, DeployedApi>,
     inputs: &Inputs,
     carried_over: &mut CarriedOver,
 ) -> Deployed {
@@ -483,11 +506,25 @@ fn compile_routes(
     let authorizers = authorizer::of_http_api(snapshot, variables, cache);
     let costs = Costs::of(&snapshot.api.tags);
     let mut shared = Shared { models: Models::default(), tls, authorizers, costs, size: 0 };
-    let staged = |route: &http::Route, authorizer: Option<&CompiledAuthorizer>| StageSettings {
-        cache: carried_over.route_cache((api, stage), inputs, &route.key, authorizer),
-        ..carried_over.route_settings(stage, &route.key).0
+    let cache = service.as_ref().map_or_else(|| stage.cache(), |it| it.cache.clone());
+    let staged = |route: &http::Route, authorizer: Option<&CompiledAuthorizer>| {
+        let mut staged = carried_over.route_settings(stage, &route.key).0;
+        staged.cache = cache.as_ref().and_then(|cache| {
+            carried_over.route_cache((api, &stage.name), (inputs, cache), &route.key, authorizer)
+        });
+        let own = service
+            .as_ref()
+            .and_then(|it| it.rate_of(it.routes.get(&RoutePattern::of_key(&route.key))?));
+        if let Some(rate) = own {
+            staged.throttle = carried_over.service_bucket(&rate);
+        }
+        staged
     };
-    let (api, guards) = HttpApi::new(snapshot, variables, &mut shared, staged);
+    let credentials = Credentials { secrets: &sources.secrets, service: service.as_ref() };
+    let (api, guards) = HttpApi::new(snapshot, variables, &credentials, &mut shared, staged);
+    if let Some(open) = &mut deployed.open_preflights {
+        open.need_no_token = service.is_some();
+    }
     (deployed.http, deployed.guards) = (Some(Box::new(api)), guards);
     deployed
 }

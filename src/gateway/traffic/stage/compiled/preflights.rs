@@ -9,7 +9,11 @@ use turnpike_model::tags::{PREFLIGHTS_OPEN, PREFLIGHTS_TAG};
 
 /// The methods of an API with the tag `turnpike:preflights=open` that may get a preflight request
 /// without a key, by path and verb.
-pub(crate) struct OpenPreflights(HashSet<(String, Verb)>);
+pub(crate) struct OpenPreflights {
+    methods: HashSet<(String, Verb)>,
+    /// Whether they need no token either, as in a service.
+    pub(crate) need_no_token: bool,
+}
 
 impl OpenPreflights {
     pub(super) fn of_methods(snapshot: &rest::Snapshot) -> Option<Self> {
@@ -23,7 +27,7 @@ impl OpenPreflights {
                 }
             }
         }
-        Some(Self(open))
+        Some(Self { methods: open, need_no_token: false })
     }
 
     pub(super) fn of_routes(snapshot: &http::Snapshot) -> Option<Self> {
@@ -38,12 +42,12 @@ impl OpenPreflights {
                 && is_safe(verb, integration.kind, integration.method.as_deref()))
             .then(|| (path.to_owned(), verb))
         });
-        Some(Self(open.collect()))
+        Some(Self { methods: open.collect(), need_no_token: false })
     }
 
     /// Whether a preflight request needs no key for this method.
     pub(crate) fn include(&self, path: &str, verb: Verb) -> bool {
-        self.0.contains(&(path.to_owned(), verb))
+        self.methods.contains(&(path.to_owned(), verb))
     }
 }
 

@@ -4,23 +4,62 @@ use std::net::IpAddr;
 
 use arc_swap::ArcSwapOption;
 
-use super::integration::{CompiledHttp, Forwarding, Host};
+use super::integration::{BackendCredential, CompiledHttp, Forwarding, Host};
 use turnpike_http::client::Origin;
 use turnpike_mapping::uri::Uri;
+use turnpike_model::access::RoutePattern;
 use turnpike_model::http::{Integration, RouteKey};
-use turnpike_model::rest::Strings;
+use turnpike_model::rest::{Strings, Verb};
+use turnpike_model::service::{BackendSecrets, Service, origin_of};
 use turnpike_model::transparent::{BackendHost, DEFAULT_TIMEOUT, Transparency};
+
+/// The credentials of a stage's backends.
+pub(super) struct Credentials<'a> {
+    pub(super) secrets: &'a BackendSecrets,
+    /// The service, whose routes say which of them get one.
+    pub(super) service: Option<&'a Service>,
+}
+
+impl Credentials<'_> {
+    fn of(
+        &self,
+        http: &CompiledHttp,
+        route: RouteKey<'_>,
+        settings: &Transparency,
+    ) -> Option<(String, BackendCredential)> {
+        let (header, origins) = match self.service {
+            Some(service) => {
+                let (verb, path) = route.as_method();
+                let own = service.routes.get(&RoutePattern { verb, path: path.to_owned() })?;
+                (own.credential_header.clone()?, service.origins_of(&own.backend))
+            }
+            None => {
+                let is_constant = matches!(http.host, Host::Constant { .. });
+                let origin = if is_constant { origin_of(http.uri.constant_start()) } else { "" };
+                (settings.credential_header.clone()?, [origin.to_owned()].into())
+            }
+        };
+        let credential = match self.secrets.find(&origins, &header) {
+            Some(secret) => BackendCredential::Value(secret.value.clone()),
+            None if self.service.is_some() || self.secrets.0.is_empty() => {
+                BackendCredential::Missing
+            }
+            None => BackendCredential::Withheld,
+        };
+        Some((header, credential))
+    }
+}
 
 /// Makes a compiled integration forward the requests of a route unchanged.
 pub(super) fn adapt(
     http: &mut CompiledHttp,
     integration: &Integration,
     route: RouteKey<'_>,
-    settings: &Transparency,
+    (settings, credentials): (&Transparency, &Credentials<'_>),
     variables: &Strings,
 ) {
     let uri = integration.uri.as_deref().unwrap_or_default();
-    let base = base_of(uri, route);
+    let base = route.base_in(uri);
     if let Some(base) = base {
         http.uri = Uri::compile(base, variables);
         http.host = Host::of(&http.uri);
@@ -36,50 +75,18 @@ pub(super) fn adapt(
         host: settings.host.unwrap_or(default_host),
         rejected_host: ArcSwapOption::empty(),
         chosen_timeout,
+        credential: credentials.of(http, route, settings),
     }));
+    // The route also gets `HEAD`, which stays what it is.
+    if matches!(route, RouteKey::Path(Verb::Get, _)) {
+        http.call.verb.take_if(|verb| *verb == "GET");
+    }
     http.call.timeout = chosen_timeout.unwrap_or(DEFAULT_TIMEOUT);
     http.streams = !http.asks_to_buffer;
-}
-
-/// The part of a URI that precedes the route's path. Returns `None` if the URI has another path.
-fn base_of<'u>(uri: &'u str, route: RouteKey<'_>) -> Option<&'u str> {
-    let RouteKey::Path(_, path) = route else { return Some(uri) };
-    let whole = uri.strip_suffix('/').unwrap_or(uri);
-    let base = match path {
-        // Without a trailing slash, a URI with a path names one resource.
-        "/" => (uri.ends_with('/') || uri.matches('/').count() == 2).then_some(whole),
-        _ => [path, &path.replace("+}", "}")]
-            .into_iter()
-            .find_map(|path| whole.strip_suffix(path.trim_end_matches('/'))),
-    };
-    base.filter(|base| base.contains("://") && !base.contains('?'))
 }
 
 /// Whether a backend is addressed by a name over HTTPS. Such a server selects the site by `Host`.
 fn is_hosted(http: &CompiledHttp) -> bool {
     let Host::Constant { origin, .. } = &http.host else { return false };
     http.via.is_none() && origin.secure && origin.host.parse::<IpAddr>().is_err()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_uri_that_ends_with_the_routes_path_has_a_base() {
-        for (route, uri, expected) in [
-            ("$default", "http://b/v1", Some("http://b/v1")),
-            ("ANY /", "http://b", Some("http://b")),
-            ("ANY /", "http://b/v1/", Some("http://b/v1")),
-            ("ANY /", "http://b/index.html", None),
-            ("ANY /{proxy+}", "http://b/v1/{proxy}", Some("http://b/v1")),
-            ("ANY /{proxy+}", "http://b/{proxy+}", Some("http://b")),
-            ("GET /items/{id}", "http://b/items/{id}/", Some("http://b")),
-            ("GET /items/{id}", "http://b/things/{id}", None),
-            ("GET /items", "http://b/?path=/items", None),
-            ("GET /b", "http://b", None),
-        ] {
-            assert_eq!(base_of(uri, RouteKey::parse(route).unwrap()), expected, "{route} {uri}");
-        }
-    }
 }

@@ -13,14 +13,18 @@ use indexmap::IndexMap;
 use serde_json::{Map, Value, json};
 
 use super::{Dialect, INVALID, Node, Options, Reader, Report, Stated, parse};
+use crate::openapi::annotations;
 use crate::openapi::extensions::{
     API_KEY_SOURCE, CORS, ENDPOINT_CONFIGURATION, IMPORT_EXPORT_VERSION, PREFIX, TAG_VALUE,
 };
 use turnpike_control::wire::Members;
 use turnpike_model::annotations::Annotations;
-use turnpike_model::http::{FEATURES_TAG, KEY_FROM_AUTHORIZER, KEY_FROM_HEADER, RestFeature};
-use turnpike_model::id::ApiId;
+use turnpike_model::http::{
+    FEATURES_TAG, KEY_FROM_AUTHORIZER, KEY_FROM_HEADER, Model, RestFeature,
+};
+use turnpike_model::id::{ApiId, ModelId};
 use turnpike_model::rest::Strings;
+use turnpike_model::service::{RouteDocumentation, ServiceDocument};
 use turnpike_model::work;
 
 /// An HTTP API as a document describes it.
@@ -100,12 +104,54 @@ pub(crate) fn read(
     Ok((reader.described, reader.common.report))
 }
 
-/// The problems for which an API with these tags would reject a document, as far as they show
-/// without a cluster.
-pub fn problems_of_http_api(text: &str, tags: &Strings) -> Vec<String> {
-    let options = Options::new(ApiId::new("unknown"), "", "");
-    let read = read(text, &options, tags.clone());
-    read.map_or_else(|problem| vec![problem], |(_, report)| report.problems())
+/// What a service takes from its document.
+pub struct DocumentedService {
+    /// The operations, by the keys of their routes.
+    pub routes: BTreeMap<String, RouteDocumentation>,
+    /// The models and the texts.
+    pub document: ServiceDocument,
+    /// The details for the API reference, unless they are too large.
+    pub annotations: Option<Annotations>,
+}
+
+/// Reads a repaired document for a service. The error has all of its problems.
+pub fn read_for_service(document: &str, validates: bool) -> Result<DocumentedService, String> {
+    let options = Options { annotate: true, ..Options::new(ApiId::new("service"), "", "") };
+    let features =
+        validates.then(|| (FEATURES_TAG.to_owned(), RestFeature::Validation.to_string()));
+    let (read, report) = read(document, &options, features.into_iter().collect())?;
+    let problems = report.problems();
+    if !problems.is_empty() {
+        return Err(problems.join("; "));
+    }
+    let string = |value: &Value| value.as_str().filter(|it| !it.is_empty()).map(str::to_owned);
+    let routes = read.routes.into_iter().map(|(key, DescribedRoute { body, .. })| {
+        let parameters = body["requestParameters"].as_object().map(|all| {
+            all.iter().map(|(name, it)| (name.clone(), it["required"] == true)).collect()
+        });
+        let models = serde_json::from_value(body["requestModels"].clone()).ok();
+        (
+            key,
+            RouteDocumentation {
+                name: string(&body["operationName"]),
+                is_validated: validates,
+                parameters,
+                models,
+            },
+        )
+    });
+    let models = read.models.into_iter().map(|(name, body)| Model {
+        id: ModelId::new(&name),
+        name,
+        content_type: "application/json".to_owned(),
+        description: string(&body["description"]),
+        schema: string(&body["schema"]).unwrap_or_default(),
+    });
+    let [description, version] = ["description", "version"].map(|it| string(&read.api[it]));
+    let document =
+        ServiceDocument { text: String::new(), description, version, models: models.collect() };
+    let annotations = read.annotations.filter(annotations::fits);
+    Ok(DocumentedService { routes: routes.collect(), document, annotations })
 }
 
 impl HttpReader<'_> {

@@ -37,7 +37,7 @@ pub(in crate::execute) async fn called(
         body = Body::Whole(backends.request_body(body, context.head()).await?);
     }
     let request = context.head();
-    let public = http.forwarding.as_deref().zip(context.public.as_deref());
+    let public = http.forwarding.as_deref().zip(context.kind.public());
     let mut headers = match public {
         None => headers(request),
         Some((forwarding, public)) => {
@@ -119,7 +119,7 @@ fn address<'c>(
         .constant()
         .map_or_else(|| Cow::Owned(filled_in(&http.uri, context)), Cow::Borrowed);
     let (origin, mut path, own) = split_uri(&url, &http.host)?;
-    let appended = match http.forwarding.as_ref().zip(context.public.as_ref()) {
+    let appended = match http.forwarding.as_ref().zip(context.kind.public()) {
         Some((forwarding, public)) => forwarding.appends_path.then_some(&*public.path),
         None => routed.method.is_default_route().then_some(&*routed.path),
     };

@@ -161,9 +161,7 @@ pub(super) fn value<'v>(
 fn of_web_acl<'v>(outcome: &'v Outcome, member: &str) -> Option<Cow<'v, str>> {
     let context = outcome.context();
     Some(match member {
-        "error" => {
-            Cow::Borrowed(context.stage()?.web_acl.as_ref()?.shared.compiled.as_ref().err()?)
-        }
+        "error" => Cow::Borrowed(context.stage()?.web_acls.last()?.shared.compiled.as_ref().err()?),
         "latency" => millis(context.is_allowed_by_acl.and(outcome.details())?.web_acl_latency),
         _ => Cow::Borrowed(if context.is_allowed_by_acl? { "200" } else { "403" }),
     })

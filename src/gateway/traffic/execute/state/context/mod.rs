@@ -10,7 +10,6 @@ use super::api_kind::ApiKind;
 use super::compared::Compared;
 use super::connection::Connection;
 use super::owner::{Owner, PrivateNetwork};
-use super::public_address::PublicAddress;
 use super::socket_event::SocketEvent;
 use super::trace::Trace;
 use crate::authorizer::Authorized;
@@ -47,8 +46,6 @@ pub(crate) struct Context {
     pub(crate) base_paths: Option<Rc<Vec<String>>>,
     /// The custom domain name that the request was sent to.
     pub(crate) domain: Option<Local<BasePaths>>,
-    /// The address that the caller has used, if the stage is transparent.
-    pub(crate) public: Option<Rc<PublicAddress>>,
     /// Who has presented a certificate, if the domain name asks for one.
     pub(crate) client: Option<Rc<TlsClient>>,
     /// Who has signed the request, if the method asks for a signature.
@@ -74,6 +71,15 @@ pub(crate) struct Context {
 }
 
 impl Context {
+    /// Whether the method asks for a key or a token, and the request has shown neither. Only a preflight
+    /// request is admitted in this state.
+    pub(crate) fn is_unchecked(&self) -> bool {
+        self.method().is_some_and(|method| {
+            (method.api_key_required && self.key.is_none())
+                || (method.authorizer.is_some() && self.authorized().is_none())
+        })
+    }
+
     /// The context of a request of which only the head is known.
     #[inline(always)]
     pub(crate) fn new(owner: &Local<Owner>, request: &Request) -> Self {
@@ -88,7 +94,6 @@ impl Context {
             base_paths: None,
             authorized: None,
             domain: None,
-            public: None,
             client: None,
             caller: None,
             given: None,

@@ -170,7 +170,7 @@ impl Context {
     /// The value of a variable about the web ACL or the domain name.
     fn of_entrance(&self, name: &str) -> Option<&str> {
         match name {
-            "webaclArn" => Some(&self.stage()?.web_acl.as_ref()?.shared.arn),
+            "webaclArn" => Some(&self.stage()?.web_acls.last()?.shared.arn),
             "wafResponseCode" => {
                 Some(if self.is_allowed_by_acl? { "WAF_ALLOW" } else { "WAF_BLOCK" })
             }

@@ -9,13 +9,12 @@ use super::guards::Guards;
 use super::http_route::{HttpRoute, HttpTarget};
 use super::integration::CompiledIntegration;
 use super::method::{CompiledMethod, Shared, StageSettings};
-use super::routes::{model_text, required, target_of};
-use super::transparent;
+use super::routes::{model_text, required};
+use super::transparent::{self, Credentials};
 use crate::stage::router::{Found, OTHER_METHOD, Router};
-use turnpike_http::client::Kinds;
 use turnpike_mapping::guards::MethodGuard;
 use turnpike_mapping::path;
-use turnpike_model::http::{Route, RouteKey, Snapshot, SnapshotRoute};
+use turnpike_model::http::{Route, RouteKey, Snapshot, SnapshotIntegration, SnapshotRoute};
 use turnpike_model::id::ResourceId;
 use turnpike_model::rest::{PathPart, Strings, Verb};
 use turnpike_model::transparent::Transparency;
@@ -32,24 +31,47 @@ pub struct HttpApi {
 
 impl HttpApi {
     /// Compiles the routes. `staged` gives the stage's settings for each.
-    pub(super) fn new(
-        snapshot: &Snapshot,
+    pub(super) fn new<'s>(
+        snapshot: &'s Snapshot,
         variables: &Strings,
+        credentials: &Credentials<'_>,
         shared: &mut Shared<'_>,
         mut staged: impl FnMut(&Route, Option<&CompiledAuthorizer>) -> StageSettings,
     ) -> (Self, Guards) {
-        let mut api =
-            Self { transparency: Transparency::of(&snapshot.api.tags), ..Self::default() };
-        let mut all = Vec::new();
-        let integrations = snapshot.integrations.iter().map(|known| &known.integration);
-        let targets: HashMap<_, _> = integrations
-            .map(|known| (&known.id, Arc::new(HttpTarget::new(known, variables))))
-            .collect();
+        let transparency = Transparency::of(&snapshot.api.tags);
+        let [full, greedy] = [(); 2].map(|()| Router::new(transparency.is_some()));
+        let (mut api, mut all) = (Self { full, greedy, default: None, transparency }, Vec::new());
+        let compile = |known: &'s SnapshotIntegration| {
+            (
+                &known.integration.id,
+                (known, Arc::new(HttpTarget::new(&known.integration, variables))),
+            )
+        };
+        let targets: HashMap<_, _> = snapshot.integrations.iter().map(compile).collect();
         for SnapshotRoute { route, .. } in &snapshot.routes {
             let Some(key) = RouteKey::parse(&route.key) else { continue };
             let target = route.target.as_ref().and_then(|id| targets.get(id)).cloned();
+            let stored = target.as_ref().map(|(known, _)| *known);
+            let mut integration = CompiledIntegration::of_http_route(
+                &snapshot.api,
+                stored,
+                variables,
+                &mut shared.tls,
+            );
+            if let CompiledIntegration::Http(http) = &mut integration
+                && http.proxy
+                && let Some((stored, settings)) = stored.zip(api.transparency.as_ref())
+            {
+                transparent::adapt(
+                    http,
+                    &stored.integration,
+                    key,
+                    (settings, credentials),
+                    variables,
+                );
+            }
             let method =
-                Arc::new(method((route, key), target, snapshot, variables, shared, &mut staged));
+                Arc::new(method((route, key), target, integration, snapshot, shared, &mut staged));
             all.extend(method.target().map(|_| Arc::clone(&method)));
             match key {
                 RouteKey::Default => api.default = Some(method),
@@ -59,7 +81,12 @@ impl HttpApi {
                 RouteKey::Path(verb, path) => api.full.insert(&pattern(path), verb, method),
             }
         }
-        (api, Guards::new(&all, MethodGuard::of_routes(snapshot, variables)))
+        let guards = Guards::new(
+            &all,
+            MethodGuard::of_routes(snapshot, variables),
+            api.transparency.is_some(),
+        );
+        (api, guards)
     }
 
     /// All routes.
@@ -143,9 +170,9 @@ fn pattern(path: &str) -> String {
 
 fn method(
     (route, key): (&Route, RouteKey<'_>),
-    target: Option<Arc<HttpTarget>>,
+    target: Option<(&SnapshotIntegration, Arc<HttpTarget>)>,
+    integration: CompiledIntegration,
     snapshot: &Snapshot,
-    variables: &Strings,
     shared: &mut Shared<'_>,
     staged: &mut impl FnMut(&Route, Option<&CompiledAuthorizer>) -> StageSettings,
 ) -> CompiledMethod {
@@ -155,7 +182,7 @@ fn method(
         PathPart::Literal(_) => None,
     });
     let authorizer = route.authorizer.as_ref().and_then(|id| shared.authorizers.get(id)).cloned();
-    let integration = integration(route, key, snapshot, variables, &mut shared.tls);
+    let (stored, target) = target.unzip();
     let mut staged = staged(route, authorizer.as_deref());
     staged.cache.take_if(|_| integration.streams() && integration.forwarding().is_none());
     let statuses =
@@ -183,7 +210,7 @@ fn method(
         required: required(route),
         models,
         responses: statuses.collect(),
-        response_variables: super::response_variables::of_http_route(target_of(route, snapshot)),
+        response_variables: super::response_variables::of_http_route(stored),
         integration,
         last_use: Default::default(),
         route: Some(Box::new(HttpRoute {
@@ -192,22 +219,4 @@ fn method(
             target,
         })),
     }
-}
-
-fn integration(
-    route: &Route,
-    key: RouteKey<'_>,
-    snapshot: &Snapshot,
-    variables: &Strings,
-    tls: &mut Kinds<'_>,
-) -> CompiledIntegration {
-    let target = target_of(route, snapshot);
-    let mut compiled = CompiledIntegration::of_http_route(&snapshot.api, target, variables, tls);
-    if let CompiledIntegration::Http(http) = &mut compiled
-        && http.proxy
-        && let Some((target, settings)) = target.zip(Transparency::of(&snapshot.api.tags))
-    {
-        transparent::adapt(http, &target.integration, key, &settings, variables);
-    }
-    compiled
 }

@@ -1,0 +1,33 @@
+//! Keys of services. Their deployments are below their APIs.
+
+use super::{Key, Prefix, Sealed, keys};
+use turnpike_model::http::FileOwner;
+use turnpike_model::id::{ApiId, DeploymentId};
+use turnpike_model::rest::Strings;
+use turnpike_model::service::{DeployedApi, ServiceDeployment, ServiceRecord};
+
+keys! {
+    /// All services.
+    services() -> Prefix<ServiceRecord> = "services/";
+    /// A service.
+    service(name: &str) -> Key<ServiceRecord> = "services/{name}";
+    /// The marks of the services whose last apply the leader still has to complete.
+    unfinished_services() -> Prefix<Strings> = "servicework/";
+    /// One of those marks, with the reason why the last attempt has failed.
+    unfinished_service(name: &str) -> Key<Strings> = "servicework/{name}";
+    /// The credentials of a service's backends.
+    service_credentials(api: &ApiId) -> Key<Sealed> = "servicecredentials/{api}";
+    /// The content of a service's deployment.
+    service_deployment(api: &ApiId, deployment: &DeploymentId) -> Key<ServiceDeployment>
+        = "apis/{api}/snapshots/{deployment}";
+    /// The content of any deployment of an API of V2.
+    deployed_api(api: &ApiId, deployment: &DeploymentId) -> Key<DeployedApi>
+        = "apis/{api}/snapshots/{deployment}";
+    /// The service to which the document with this key belongs.
+    file_owner(key: &str) -> Key<FileOwner> = "fileowners/{key}";
+}
+
+/// Parses the key of a service's credentials; `None` for every other key.
+pub fn parse_service_credentials(key: &str) -> Option<ApiId> {
+    key.strip_prefix("servicecredentials/").map(ApiId::new)
+}

@@ -1,0 +1,127 @@
+//! Decides which routes a service has.
+
+use std::collections::BTreeMap;
+
+use crate::document::{ApiDocument, PublishedRoute};
+use crate::file::Environment;
+use crate::pattern::RoutePattern;
+use crate::routes::{Layers, beside};
+use crate::yaml::FileError;
+use turnpike_model::access::{PatternRouter, Routing};
+use turnpike_model::rest::Verb;
+use turnpike_model::service::{MAX_ROUTES, Preflights};
+use turnpike_model::spelling::likely;
+
+/// Maximum number of routes, including those that the others imply.
+const MAX_WITH_IMPLIED: usize = 4 * MAX_ROUTES;
+
+/// The document's operations or else all paths, the keys of `routes`, and the routes that those imply.
+pub(crate) fn routes(
+    file: &Environment,
+    (document, documented): (&ApiDocument, &PatternRouter<'_, ()>),
+    layers: &Layers<'_>,
+    cors: &Preflights,
+) -> Result<Vec<PublishedRoute>, FileError> {
+    let mut all: BTreeMap<_, _> =
+        document.operations.iter().map(|it| (it.pattern.shape(), it.clone())).collect();
+    let whole = Vec::from_iter(RoutePattern::all_paths().into_iter().filter(|_| all.is_empty()));
+    let written = || layers.all.iter().filter(|it| !it.is_implied);
+    for pattern in whole.iter().chain(written().filter_map(|layer| layer.pattern.as_ref())) {
+        let (base, has_trailing_slash) = (document.base().to_owned(), can_end_with_slash(pattern));
+        let route = PublishedRoute {
+            pattern: pattern.clone(),
+            base,
+            has_trailing_slash,
+            documentation: None,
+        };
+        all.entry(pattern.shape()).or_insert(route);
+    }
+    let too_many = |count, limit| {
+        let problem = format!("the service has {count} routes, but the limit is {limit}");
+        Err(file
+            .error(&[if file.settings.openapi.is_some() { "openapi" } else { "routes" }], problem))
+    };
+    if all.len() > MAX_ROUTES + whole.len() {
+        return too_many(all.len() - whole.len(), MAX_ROUTES);
+    }
+    for layer in written().filter(|layer| layer.destination.is_none()) {
+        if let Some(meant) =
+            layer.pattern.as_ref().and_then(|it| near_miss(it, document, documented))
+        {
+            let advice = "to add a route with this similar path, give it a backend";
+            let problem = format!("the document has no such route; did you mean {meant}? {advice}");
+            return Err(file.error(&["routes", layer.key], problem));
+        }
+    }
+    let stated: Vec<_> = all.values().cloned().collect();
+    let router = PatternRouter::new(Routing::GreedyLast, stated.iter().map(|it| (&it.pattern, it)));
+    while add_implied(&mut all, layers) {
+        if all.len() > MAX_WITH_IMPLIED {
+            return too_many(all.len(), MAX_WITH_IMPLIED);
+        }
+    }
+    for route in stated.iter().filter(|_| *cors == Preflights::Backend) {
+        let pattern = RoutePattern { verb: Verb::Options, path: route.pattern.path.clone() };
+        if router.route_of(&pattern).is_none() {
+            all.entry(pattern.shape()).or_insert(PublishedRoute {
+                pattern,
+                documentation: None,
+                ..route.clone()
+            });
+        }
+    }
+    Ok(all.into_values().collect())
+}
+
+/// Gives a stricter `auth` its part of each route that has requests beside the entry's own. Returns
+/// whether it has added a route, of which another entry may need a part.
+fn add_implied(all: &mut BTreeMap<String, PublishedRoute>, layers: &Layers<'_>) -> bool {
+    let known: Vec<_> = all.values().cloned().collect();
+    let router = PatternRouter::new(Routing::GreedyLast, known.iter().map(|it| (&it.pattern, it)));
+    for implied in layers.all.iter().filter(|it| it.is_implied).flat_map(|it| &it.pattern) {
+        for (pattern, _) in
+            router.overlapping(implied).into_iter().filter(|it| !implied.covers(it.0))
+        {
+            let part = implied.intersection(pattern);
+            let Some((wider, route)) = router.route_of(&part) else { continue };
+            let has_trailing_slash =
+                can_end_with_slash(&part) && (route.has_trailing_slash || wider.is_greedy());
+            all.entry(part.shape()).or_insert(PublishedRoute {
+                pattern: part,
+                has_trailing_slash,
+                ..route.clone()
+            });
+        }
+        if all.len() > MAX_WITH_IMPLIED {
+            break;
+        }
+    }
+    all.len() > known.len()
+}
+
+fn can_end_with_slash(pattern: &RoutePattern) -> bool {
+    !pattern.is_greedy() && pattern.path != "/"
+}
+
+/// The documented route that a pattern resembles, if the pattern covers none. A misspelled path would
+/// leave that route without its settings.
+fn near_miss<'a>(
+    pattern: &RoutePattern,
+    document: &'a ApiDocument,
+    documented: &PatternRouter<'_, ()>,
+) -> Option<&'a RoutePattern> {
+    let plain = |it: &RoutePattern| {
+        let parts =
+            it.path.split('/').map(|part| if part.starts_with('{') { "{any}" } else { part });
+        parts.collect::<Vec<_>>().join("/")
+    };
+    let covers_any =
+        |own: &RoutePattern| documented.overlapping(own).iter().any(|it| own.covers(it.0));
+    if covers_any(pattern) || (!pattern.is_greedy() && covers_any(&beside(pattern))) {
+        return None;
+    }
+    let documented = document.operations.iter().map(|it| &it.pattern);
+    let paths: BTreeMap<_, _> =
+        documented.filter(|it| it.shares_method(pattern)).map(|it| (plain(it), it)).collect();
+    paths.get(likely(&plain(pattern), paths.keys().map(String::as_str))?).copied()
+}

@@ -1,0 +1,103 @@
+"""From `turnpike import` to a file, and from a file to AWS's calls."""
+
+import json
+
+import pytest
+import yaml
+
+from api_files import ApiFile, Calling, as_user
+from conftest import eventually
+from identities import statement, user
+
+
+@pytest.fixture
+def file(one, tmp_path):
+    return ApiFile(one, tmp_path)
+
+
+def imported(file, backend, *words, status=0):
+    words = ["--name", file.name, "--backend", f"http://{backend}", "--stage=live", *words]
+    done = file.node.command("import", *words, "--yes", "--output=json")
+    assert done.returncode == status, done.stderr
+    if status == 0:
+        result = json.loads(done.stdout)
+        file.applied = {"api": result["api"]["apiId"], "stage": "live"}
+        return result
+    return done.stderr
+
+
+def exported(file):
+    done = file.node.command("export", file.name, "--format=file", "--file", file.path)
+    assert done.returncode == 0, done.stderr
+    file.settings = yaml.safe_load(file.path.read_text())
+    return done
+
+
+def test_an_exported_import_is_taken_over_without_a_failed_request(file, one, backend):
+    (token := file.path.parent / "token").write_text("secret")
+    words = ["--quota=99999/day", "--cors=https://a.example", "--backend-credential-file", token]
+    imported(file, backend, *words)
+    [plan] = [
+        it["id"] for it in one.client().get_usage_plans(limit=500)["items"] if file.api in str(it)
+    ]
+    file.applied["plans"], api = {"default": plan}, file.api
+    key = file.key("default")
+    assert exported(file).stderr == "" and "secret" not in file.path.read_text()
+    file.variables = {file.settings["backend-credential"]["env"]: "secret"}
+    assert "managed by" in file.differences() and "add --yes" in file.run("apply", status=1).stderr
+    with Calling(file.call, lambda: file.call(headers=key)) as callers:
+        eventually(lambda: callers.seen[1])
+        file.apply()
+    assert callers.statuses == [{401}, {200}] and b"Bearer secret" in file.call(headers=key).body
+    assert (file.api, file.applied["plans"], file.differences()) == (api, {"default": plan}, {})
+    used = lambda: one.command("usage", "report", "--plan", plan, "--output=csv").stdout
+    eventually(lambda: f",{callers.seen[1][200] + 1}" in used())
+    before = dict(file.settings)
+    assert exported(file) and file.settings == before
+
+
+def test_a_takeover_needs_the_right_to_change_the_api_and_drops_no_guard_unasked(
+    file, one, backend
+):
+    imported(file, backend, "--require-api-key")
+    file.write(backend=f"http://{backend}")
+    assert "--allow-unprotected" in file.run("apply", "--yes", status=1).stderr
+    with user(one.client("iam"), file.name, statement(["turnpike:*"])) as key:
+        file.write(auth="key")
+        assert "apigateway:PATCH" in file.run("apply", "--yes", status=1, **as_user(key)).stderr
+    assert file.apply().call().status == 401
+
+
+def test_a_service_leaves_its_file_as_an_export(file, one, backend):
+    routes = {"GET /health": {"auth": "none"}}
+    file.write(backend=f"http://{backend}", auth="key", routes=routes).apply()
+    v2 = one.client("apigatewayv2")
+    choice = {"Specification": "OAS30", "OutputType": "JSON", "IncludeExtensions": True}
+    document = v2.export_api(ApiId=file.api, StageName="live", **choice)["body"].read()
+    file.run("delete", "--yes")
+    file.applied["api"] = v2.import_api(Body=document.decode())["ApiId"]
+    v2.create_stage(ApiId=file.api, StageName="live", AutoDeploy=True)
+    assert [file.call(path).status for path in ("/health", "/a")] == [200, 401]
+
+
+def test_an_imported_credential_belongs_to_a_stage_and_an_origin(file, one, backend):
+    other = backend.replace("127.0.0.1", "localhost")
+
+    def credential(value):
+        (path := file.path.parent / "token").write_text(value)
+        return ["--backend-credential-file", path, "--allow-unprotected"]
+
+    def sent(stage):
+        file.applied["stage"] = stage
+        return {name.lower(): it for name, it in file.call().json()["headers"].items()}.get(
+            "authorization"
+        )
+
+    imported(file, backend, *credential("first"))
+    assert "add --backend-credential-file" in imported(file, other, status=1)
+    imported(file, other, *credential("second"))
+    assert sent("live") == ["Bearer second"]
+    file.command("rollback")
+    words = ["--name", file.name, "--backend", f"http://{backend}", "--stage=test", "--yes"]
+    assert one.command("import", *words, *credential("third")).returncode == 0
+    assert [sent("live"), sent("test")] == [["Bearer first"], ["Bearer third"]]
