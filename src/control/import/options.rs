@@ -206,9 +206,6 @@ impl Options {
         if !self.cors.is_empty() {
             parameters += &format!("&turnpike-cors={}", encoded(&self.cors.join(" ")));
         }
-        if self.requires_key() || !self.cors.is_empty() {
-            parameters += "&turnpike-preflights=open";
-        }
         parameters
     }
 

@@ -111,7 +111,7 @@ impl Plan {
                 stages =
                     StageReview::new(client, (kind, api), options.stage.as_deref(), &planned).await;
                 credential_change =
-                    transparency::credential_change(client, options, api, &planned).await?;
+                    transparency::credential_change(client, options, (kind, api), &planned).await?;
                 if let Some((stage, quota)) = options.stage.as_ref().zip(options.quota.as_ref()) {
                     quota_change = usage_plan::change(client, (api, stage), quota).await?;
                 }

@@ -10,10 +10,12 @@ use crate::options::Options;
 use crate::stage_review::changes_backend;
 use turnpike_apigateway::adapter::{Document, Guard, Operation};
 use turnpike_model::http::DEFAULT;
-use turnpike_model::json::{items, text};
+use turnpike_model::json::items;
 use turnpike_model::local_hosts;
+use turnpike_model::service::origin_of;
 use turnpike_model::transparent::{
-    BACKEND_HOST_TAG, BackendHost, CREDENTIAL_TAG, credential_parameter, stage_label,
+    BACKEND_HOST_TAG, BackendHost, CREDENTIAL_TAG, credential_parameter, credential_scope,
+    stage_label,
 };
 
 /// Fails if the options have settings that this type of API cannot get from an import.
@@ -67,35 +69,41 @@ pub(crate) async fn add_tags(
     )
 }
 
-/// Describes the replacement of an existing API's credential. Fails if other stages would send the new
-/// one to a backend, or in a header, for which it is not meant.
+/// Describes the replacement of an existing API's credential. Fails if the import needs a new one: a
+/// credential belongs to a stage and to a backend's origin.
 pub(crate) async fn credential_change(
     client: &dyn Client,
     options: &Options,
-    api: &str,
+    (kind, api): (ApiType, &str),
     planned: &Value,
 ) -> anyhow::Result<Option<String>> {
-    let Some(credential) = &options.service.credential else { return Ok(None) };
+    let current = async || client.call("GET", &kind.path(api), None).await.unwrap_or_default();
+    if options.service.credential.is_none() && current().await["tags"][CREDENTIAL_TAG].is_null() {
+        return Ok(None);
+    }
+    let stages = stages(client, kind, api).await?;
+    let is_chosen = |it: &Value| options.stage.as_ref().is_none_or(|name| it["stageName"] == *name);
+    let is_moved = items(&planned["differences"]).iter().any(changes_backend);
+    let Some(credential) = &options.service.credential else {
+        ensure!(
+            !is_moved && (stages.is_empty() || stages.iter().any(is_chosen)),
+            "the API's credential is not meant for another backend or stage; add --backend-credential-file"
+        );
+        return Ok(None);
+    };
     let input = json!({"Names": [credential_parameter(api)], "WithDecryption": true});
     // A user who may not read the parameter must assume that it differs.
     if let Ok(found) = client.parameter_store("GetParameters", input).await
-        && items(&found["Parameters"]).iter().all(|it| it["Value"] == credential.value)
+        && items(&found["Parameters"]).iter().all(|it| {
+            it["Value"] == credential.value
+                && it["Description"].as_str().is_none_or(|it| it == scope(options))
+        })
     {
         return Ok(None);
     }
-    let stages = stages(client, ApiType::Http, api).await?;
-    let names = stages.iter().map(|stage| text(&stage["stageName"]));
-    let others: Vec<_> = names.filter(|name| Some(*name) != options.stage.as_deref()).collect();
-    let is_redirected = items(&planned["differences"])
-        .iter()
-        .any(|it| changes_backend(it) || text(&it["member"]).ends_with(CREDENTIAL_TAG));
-    ensure!(
-        others.is_empty() || options.stage.is_none() || !is_redirected,
-        "all stages of an API share one credential, so {} would send the new one to the old backend \
-         or in the old header; import under another --name, or change one thing at a time",
-        others.join(", ")
-    );
-    Ok(Some("replaces the backend's credential at once, in all stages and deployments".to_owned()))
+    let stage =
+        options.stage.as_ref().map_or("all stages".to_owned(), |it| format!("the stage {it}"));
+    Ok(Some(format!("replaces the backend's credential at once, in {stage}")))
 }
 
 /// The warnings about options that presume a protected API.
@@ -112,6 +120,10 @@ pub(crate) fn warnings(options: &Options, operations: &[Operation]) -> Vec<Strin
     warnings.iter().map(|it| format!("{it}; add --quota or --require-api-key")).collect()
 }
 
+fn scope(options: &Options) -> String {
+    credential_scope(options.stage.as_deref(), options.backend.as_deref().map(origin_of))
+}
+
 /// Stores the backend's credential, if the options have one.
 pub(crate) async fn store_credential(
     client: &dyn Client,
@@ -120,8 +132,9 @@ pub(crate) async fn store_credential(
 ) -> anyhow::Result<()> {
     let Some(credential) = &options.service.credential else { return Ok(()) };
     let name = credential_parameter(api);
-    let input =
-        json!({"Name": name, "Value": credential.value, "Type": "SecureString", "Overwrite": true});
+    let input = json!({
+        "Name": name, "Value": credential.value, "Description": scope(options), "Type": "SecureString", "Overwrite": true,
+    });
     let stored = client.parameter_store("PutParameter", input).await;
     stored.map(drop).with_context(|| format!("can't store the credential in the parameter {name}"))
 }

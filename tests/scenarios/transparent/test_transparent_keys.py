@@ -127,8 +127,7 @@ def test_the_credential_reaches_only_the_backend(one, service, tmp_path):
     unconfirmed = one.command(*(it for it in api.words if it != "--yes"), *option)
     assert unconfirmed.returncode == 1 and "replaces the backend's credential" in unconfirmed.stdout
     other = {"live": "test", service.url: "http://localhost:9"}
-    redirected = one.command(*(other.get(it, it) for it in api.words), *option)
-    assert "so live would send the new one to the old backend" in redirected.stderr
+    assert one.command(*(other.get(it, it) for it in api.words), *option).returncode == 0
     assert api.through(service, "GET /a")[0]["x-token"] == "rotated"
     client.delete_api(ApiId=api.id)
     assert ssm.get_parameters(Names=[name])["Parameters"] == []
@@ -142,6 +141,10 @@ def test_a_preflight_without_a_key_gets_neither_the_credential_nor_a_body(one, s
         [one], service.url, "--backend-credential-file", tmp_path / "token", keyed=False
     )
     assert "anyone can use the backend's credential" in unkeyed.result["warnings"][0]
+    assert fetch(api.url(is_by_path=True) + "/a", "OPTIONS", PREFLIGHT).status == 401
+    arn = f"arn:aws:apigateway:us-east-1::/apis/{api.id}"
+    one.client("apigatewayv2").tag_resource(ResourceArn=arn, Tags={"turnpike:preflights": "open"})
+    one.client("apigatewayv2").create_deployment(ApiId=api.id, StageName="live")
     for status in (200, 404):
         response = b"HTTP/1.1 %d Text\r\nContent-Length: 4\r\n\r\ndata" % status
         received, answer = api.through(

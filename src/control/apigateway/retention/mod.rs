@@ -20,7 +20,7 @@ use turnpike_control::Control;
 use turnpike_control::tag_limits::MAX_VALUE;
 use turnpike_control::wire::{Call, Error};
 use turnpike_model::rest::Strings;
-use turnpike_model::tags::{CORS_TAG, PREFLIGHTS_OPEN, PREFLIGHTS_TAG, TagHolder};
+use turnpike_model::tags::{CORS_TAG, TagHolder};
 
 /// The parameter that names a [`Keeping`].
 const KEEP: &str = "turnpike-keep";
@@ -41,8 +41,6 @@ pub(crate) struct CommandParameters {
     /// The origins whose pages may call the API, separated by spaces. They are not recorded, so an
     /// import without them keeps them.
     pub(crate) cors: Option<String>,
-    /// Whether the import may open preflight requests.
-    opens_preflights: bool,
     /// Whether the call is a dry run, whose response has a [`Preview`].
     pub(crate) is_previewed: bool,
 }
@@ -79,14 +77,6 @@ impl CommandParameters {
             let tags = Strings::from([(CORS_TAG.to_owned(), origins)]);
             own_tags::admit_new(control, holder, &tags)?;
         }
-        let opens_preflights = call.non_empty("turnpike-preflights").is_some();
-        Ok(Some(Self { keeping, cors, opens_preflights, is_previewed }))
-    }
-
-    /// Gives an API the tag that opens preflight requests, if it needs the tag and has no value for it.
-    pub(crate) fn open_preflights(&self, is_needed: bool, tags: &mut Strings) {
-        if self.opens_preflights && is_needed && !tags.contains_key(PREFLIGHTS_TAG) {
-            tags.insert(PREFLIGHTS_TAG.to_owned(), PREFLIGHTS_OPEN.to_owned());
-        }
+        Ok(Some(Self { keeping, cors, is_previewed }))
     }
 }

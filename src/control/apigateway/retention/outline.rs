@@ -61,16 +61,6 @@ impl Outline {
             Error::internal()
         })
     }
-
-    /// Whether preflight requests would start to need a key with an import that changes `before` to this
-    /// outline. To open a route that already required a key is the operator's decision.
-    pub(crate) fn has_keyed_preflights(&self, before: &Self) -> bool {
-        let has_keyed = |outline: &Self, verb: &str| {
-            let mut routes = outline.routes.iter();
-            routes.any(|(key, route)| verb_of(key) == verb && route[KEY] == true)
-        };
-        ["OPTIONS", "ANY"].iter().any(|verb| has_keyed(self, verb) && !has_keyed(before, verb))
-    }
 }
 
 /// A stored type as JSON.

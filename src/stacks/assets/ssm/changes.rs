@@ -64,15 +64,32 @@ impl Target<'_> {
             value,
             kind: parameter.kind.clone(),
             modified: parameter.modified,
+            description: parameter.description.clone(),
             data_type: parameter.data_type.clone(),
         };
         let sealed = catalog.seal(json!(version).to_string().as_bytes());
         let edit = Edit::new().upsert(&key, found.as_ref(), &parameter);
-        let oldest =
-            keys::parameter_version(&stored, parameter.version.saturating_sub(MAX_VERSIONS));
         let edit = edit.put(&keys::parameter_version(&stored, parameter.version), &sealed);
-        self.commit(edit.discard(&oldest), &[name]).await?;
+        self.commit(edit.and(self.discard_expired(&stored, &parameter)?), &[name]).await?;
         Ok(json!({"Version": parameter.version, "Tier": parameter.tier()}))
+    }
+
+    /// Discards the versions that a parameter no longer keeps. A stage uses the last credential that was
+    /// given for it, however old that is.
+    fn discard_expired(&self, stored: &str, parameter: &Parameter) -> Result<Edit, Error> {
+        let (catalog, mut edit) = (&self.control.catalog, Edit::new());
+        let last = parameter.version.saturating_sub(MAX_VERSIONS);
+        for old in catalog.pick_all(&keys::parameter_versions(stored)) {
+            let Some(number) = old.name().parse().ok().filter(|it| *it <= last) else { continue };
+            let opened = catalog
+                .unseal(&old.read()?)
+                .and_then(|it| serde_json::from_slice::<Version>(&it).ok());
+            let is_replaced = opened.is_none_or(|it| it.description == parameter.description);
+            if is_replaced || !parameter.name.starts_with(CREDENTIAL_FOLDER) {
+                edit = edit.discard(&keys::parameter_version(stored, number));
+            }
+        }
+        Ok(edit)
     }
 
     /// Commits a change of the named parameters. Stages send backends' credentials, so a change of

@@ -43,6 +43,9 @@ pub(super) struct Version {
     pub(super) kind: String,
     /// Seconds since 1970.
     pub(super) modified: i64,
+    /// The parameter's description at that time, which limits where a backend's credential is sent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) description: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) data_type: Option<String>,
 }

@@ -9,6 +9,7 @@ use super::{Target, not_found};
 use turnpike_catalog::keys;
 use turnpike_control::wire::aws_json::told;
 use turnpike_control::wire::{Error, Members};
+use turnpike_model::transparent::CREDENTIAL_FOLDER;
 
 impl Target<'_> {
     pub(super) fn get_parameter(&self) -> Result<Value, Error> {
@@ -57,16 +58,19 @@ impl Target<'_> {
         let Some(sealed) = catalog.get(&key)? else { return Ok(None) };
         let opened =
             catalog.unseal(&sealed.value).and_then(|text| serde_json::from_slice(&text).ok());
-        let Version { mut value, kind, modified, data_type } = opened.ok_or_else(|| {
-            told(
-                "InvalidKeyId",
-                format!("The value of {name} is encrypted with a key that this node doesn't have."),
-            )
-        })?;
+        let Version { mut value, kind, modified, data_type, description } =
+            opened.ok_or_else(|| {
+                told(
+                    "InvalidKeyId",
+                    format!(
+                        "The value of {name} is encrypted with a key that this node doesn't have."
+                    ),
+                )
+            })?;
         if kind == "SecureString" && !self.is_set("WithDecryption")? {
             value = BASE64.encode(json!(sealed.value).to_string());
         }
-        Ok(Some(Members::from(json!({
+        let shown = Members::from(json!({
             "Name": name,
             "ARN": self.arn(name),
             "Type": kind,
@@ -74,6 +78,10 @@ impl Target<'_> {
             "Version": number,
             "LastModifiedDate": modified,
             "DataType": data_type.as_deref().unwrap_or("text"),
-        }))))
+        }));
+        // AWS lacks this member. It says where a backend's credential may be sent.
+        Ok(Some(
+            shown.some("Description", description.filter(|_| name.starts_with(CREDENTIAL_FOLDER))),
+        ))
     }
 }

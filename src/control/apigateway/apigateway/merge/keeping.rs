@@ -51,8 +51,6 @@ pub(super) fn keep(
     }
     let mut api = settle(description);
     set_cors(&mut api, &after);
-    let is_needed = after.has_keyed_preflights(&current);
-    command.open_preflights(is_needed, &mut api.tags);
     let preview = described.map(|described| {
         let apis = [&before.api, &api].map(|it| Preview::api(it, &it.tags));
         let access = access(&api, description);

@@ -16,6 +16,7 @@ use turnpike_model::http::{
 };
 use turnpike_model::id::IntegrationId;
 use turnpike_model::json::{children, take};
+use turnpike_model::tags::{PREFLIGHTS_OPEN, PREFLIGHTS_TAG};
 
 /// The kind of an integration that no route uses. Its name is its ID.
 const UNUSED: &str = "integration";
@@ -46,10 +47,9 @@ pub(super) fn keep(
         let cors = after.api.cors.get_or_insert_with(|| wanted.clone());
         cors.allow_origins = wanted.allow_origins;
         described.iter_mut().for_each(|it| it.settings["cors"] = to_json(cors));
+        // With the tag, the gateway also answers the preflight requests that a route would take.
+        after.api.tags.entry(PREFLIGHTS_TAG.to_owned()).or_insert(PREFLIGHTS_OPEN.to_owned());
     }
-    // With the tag, the gateway also answers the preflight requests that a route would take.
-    let is_needed = command.cors.is_some() || merged.has_keyed_preflights(&current);
-    command.open_preflights(is_needed, &mut after.api.tags);
     let preview = described.map(|described| {
         let apis = [&before.api, &after.api].map(|it| Preview::api(it, &it.tags));
         let access = AccessTable::of_v2(after);
