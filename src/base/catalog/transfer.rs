@@ -6,9 +6,12 @@ use std::collections::BTreeMap;
 use super::{Catalog, Document, Edit, Error, Sealed, keys};
 use turnpike_model::annotations::Annotations;
 use turnpike_model::balancer::{LoadBalancer, TargetGroup};
+use turnpike_model::http::{Api, Deployment, Stage};
 use turnpike_model::portal::{EndpointPage, Portal, Product, ProductPage};
 use turnpike_model::portal_site::{PortalDomain, Publication, SiteState};
 use turnpike_model::rest::{KeyLink, Strings};
+use turnpike_model::service::{ServiceDeployment, ServiceRecord};
+use turnpike_model::waf::Association;
 
 /// Maximum number of documents, and approximate maximum of their bytes, that one page reads.
 const PAGE_DOCUMENTS: usize = 500;
@@ -33,6 +36,16 @@ fn validator(key: &str) -> Option<fn(&[u8]) -> bool> {
         ["apis" | "restapis", _, "annotations"] | ["apis" | "restapis", _, "annotations", _] => {
             decodes::<Annotations>
         }
+        // AWS's operations check the other kinds of API, so only services come this way.
+        ["apis", _] => |bytes| Api::decode(bytes).is_ok_and(|it| it.file.is_some()),
+        ["apis", _, "deployments", _] => decodes::<Deployment>,
+        ["apis", _, "snapshots", _] => decodes::<ServiceDeployment>,
+        ["apis", _, "stages", _] => {
+            |bytes| Stage::decode(bytes).is_ok_and(|it| it.service.is_some())
+        }
+        ["acls", "stages", _] => decodes::<Association>,
+        ["services", _] => decodes::<ServiceRecord>,
+        ["servicecredentials", _] => |_| true,
         ["balancers", "groups", _] => decodes::<TargetGroup>,
         ["balancers", "loadbalancers", _] => decodes::<LoadBalancer>,
         ["balancertags", _] => decodes::<Strings>,

@@ -145,10 +145,10 @@ async fn copy_all(run: &Run<'_>) -> Result<()> {
     rename_patterns(run, &references);
     let definitions: Vec<_> = all.iter().flat_map(apis::Api::definitions).collect();
     Box::pin(functions::copy(run, &references, &definitions)).await?;
-    Box::pin(pools::copy(run, &definitions)).await?;
+    let chosen = all.iter().map(|api| api.id().to_owned()).collect();
+    Box::pin(pools::copy(run, &definitions, &chosen)).await?;
     Box::pin(supporting::copy(run, &definitions)).await?;
     Box::pin(web_acls::copy(run, &references)).await?;
-    let chosen = all.iter().map(|api| api.id().to_owned()).collect();
     let domains = Box::pin(Domains::guard(run, &chosen)).await?;
     let mut moved = BTreeSet::new();
     for api in all {

@@ -22,7 +22,11 @@ const GROUP: (&str, &str) = ("target group", "balancers/groups/");
 const POOL: (&str, &str) = ("backend pool", "balancers/loadbalancers/");
 
 /// Copies all pools, or those that the chosen APIs use, and reports the pools that are missing.
-pub(crate) async fn copy(run: &Run<'_>, definitions: &[&Value]) -> Result<()> {
+pub(crate) async fn copy(
+    run: &Run<'_>,
+    definitions: &[&Value],
+    apis: &BTreeSet<String>,
+) -> Result<()> {
     let texts: Vec<_> = definitions.iter().map(|it| it.to_string()).collect();
     let mut hosts: BTreeSet<_> = texts.iter().flat_map(|text| pools_in_hosts(text)).collect();
     if run.has_documents {
@@ -34,7 +38,7 @@ pub(crate) async fn copy(run: &Run<'_>, definitions: &[&Value]) -> Result<()> {
         if texts.iter().any(|text| text.contains(&format!("}}{DNS_SUFFIX}"))) {
             used.extend(values.map(|value| format!("{}{}", POOL.1, text(value).to_lowercase())));
         }
-        let known = copy_used(run, used).await?;
+        let known = copy_used(run, used, apis).await?;
         hosts.retain(|name| !known.contains(&format!("{}{name}", POOL.1)));
     }
     for name in hosts {
@@ -44,7 +48,11 @@ pub(crate) async fn copy(run: &Run<'_>, definitions: &[&Value]) -> Result<()> {
 }
 
 /// Returns the keys of the source's pools and groups.
-async fn copy_used(run: &Run<'_>, mut used: BTreeSet<String>) -> Result<BTreeSet<String>> {
+async fn copy_used(
+    run: &Run<'_>,
+    mut used: BTreeSet<String>,
+    apis: &BTreeSet<String>,
+) -> Result<BTreeSet<String>> {
     let sources = documents::grouped(&documents::read(run.source, &PREFIXES).await?, owner);
     let targets = documents::grouped(&documents::read(run.target, &PREFIXES).await?, owner);
     let is_own = |kind: &str, key: &str| {
@@ -60,7 +68,9 @@ async fn copy_used(run: &Run<'_>, mut used: BTreeSet<String>) -> Result<BTreeSet
         let has = |side: &BTreeMap<_, _>, name: &str| side.contains_key(&format!("{prefix}{name}"));
         run.report_deleted(kind, |name| !has(&sources, name) && has(&targets, name));
         for (key, source) in &sources {
-            let is_chosen = run.options.apis.is_empty() || used.contains(key);
+            let is_of_service =
+                || apis.contains(text(&documents::json(source, key)["owner"]["api"]));
+            let is_chosen = run.options.apis.is_empty() || used.contains(key) || is_of_service();
             let Some(name) = key.strip_prefix(prefix).filter(|_| is_chosen) else { continue };
             if is_own(kind, key) {
                 let [theirs, own] = [source, &targets[key]].map(|it| documents::json(it, key));

@@ -243,22 +243,49 @@ def test_a_websocket_api_serves_its_draft_only_if_that_is_deployed(both):
 
 def test_a_backends_credential_is_copied_or_named(both, backend, tmp_path):
     source, target = both
-    file = ApiFile(source, tmp_path, backend=f"http://{backend}", auth="none")
-    file.write(backend_credential={"env": "TOKEN"}).variables["TOKEN"] = "first-secret"
-    api = file.apply().api
-    sent = lambda: fetch(target.url(api, "live", "/a")).text
+
+    def publish(stage, token):
+        (file := tmp_path / "token").write_text(token)
+        words = ["--name=secured", "--backend", f"http://{backend}", "--stage", stage, "--yes"]
+        words += ["--backend-credential-file", file, "--allow-unprotected", "--output=json"]
+        return json.loads(source.command("import", *words).stdout)["api"]["apiId"]
+
+    api = publish("test", "other-secret")
+    sent = lambda stage="live": fetch(target.url(api, stage, "/a")).text
     with denied(source, "ssm:GetParameters") as key:
         result = migrate(
             source.admin, target, "--api", api, key=key["key"], secret=key["secret"], check=False
         )
     assert result.returncode == 1 and result.findings(f"backend-credential {api}")
     for token in ("first-secret", "second-secret"):
-        file.variables["TOKEN"] = token
-        file.apply()
+        publish("live", token)
         dry = migrate(source.admin, target, "--api", api, "--dry-run")
         assert token not in sent()
         real = migrate(source.admin, target, "--api", api)
         assert token in sent() and token not in dry.stdout + real.stdout + real.stderr
+        assert "other-secret" in sent("test")
+
+
+def test_a_service_moves_and_its_file_manages_the_copy(both, backend, tmp_path):
+    source, target = both
+    file = ApiFile(
+        source, tmp_path, backend=[f"http://{backend}"], plans={"a": {"quota": "99/day"}}
+    )
+    file.write(
+        backend_credential={"env": "TOKEN"}, domain={"name": "moved.example.com", "tls": False}
+    )
+    key = None
+    for token in ("first-secret", "second-secret"):
+        file.variables["TOKEN"] = token
+        file.write(headers={"request": {"x-a": token[:3]}}).apply()
+        key = key or file.key("a")
+        result = migrate(source.admin, target, "--api", file.api)
+        assert token in file.call(node=target, headers=key).text and token not in result.stdout
+    file.another_web_acl()
+    migrate(source.admin, target, "--api", file.api)
+    file.node, api = target, file.api
+    assert file.call(headers=key).status == 403 and file.differences() == {}
+    assert file.write(cache="1s").apply().api == api
 
 
 def test_the_address_list_of_a_file_moves(both, backend, tmp_path):

@@ -1,5 +1,6 @@
 //! REST, HTTP and WebSocket APIs. An API's draft is one item, and each of its stages is another.
 
+mod service;
 mod stages;
 
 mod switch;
@@ -53,6 +54,7 @@ pub(crate) struct Api {
     present: Option<Value>,
     /// Whether the draft or a served deployment sends a credential to the backend.
     sends_credential: bool,
+    is_service: bool,
 }
 
 impl Api {
@@ -92,7 +94,8 @@ impl Api {
 
 /// The IDs of the APIs that earlier runs have copied.
 pub(crate) fn recorded(run: &Run<'_>) -> BTreeSet<String> {
-    Protocol::ALL.iter().flat_map(|protocol| run.records.ids(protocol.kind())).collect()
+    let kinds = Protocol::ALL.iter().map(|protocol| protocol.kind()).chain([service::KIND]);
+    kinds.flat_map(|kind| run.records.ids(kind)).collect()
 }
 
 /// Reads the chosen APIs from the source.
@@ -148,15 +151,28 @@ async fn read_api(
     let mut deployments = Deployments::in_cluster(run, &place, present.is_some()).await?;
     let has_moved = present.is_some()
         && run.records.get(&about.record_name()).is_some_and(|it| !it.is_pending());
-    let is_skipped =
-        run.options.skip_drafts && has_moved && stages.iter().all(|it| deployments.is_current(it));
+    let is_service = api["file"].is_string();
+    let is_skipped = is_service
+        || (run.options.skip_drafts
+            && has_moved
+            && stages.iter().all(|it| deployments.is_current(it)));
     let (mut draft, has_header) = (None, api["tags"][CREDENTIAL_TAG].is_string());
     if !is_skipped {
         let draft = draft.insert(parts::read(run.source, &place, api, about).await?);
         deployments.read_source(run, &place, draft, &stages, about).await?;
     }
     let sends_credential = has_header || deployments.send_credential();
-    Ok(Api { place, name, stack, draft, stages, deployments, present, sends_credential })
+    Ok(Api {
+        place,
+        name,
+        stack,
+        draft,
+        stages,
+        deployments,
+        present,
+        sends_credential,
+        is_service,
+    })
 }
 
 /// Copies an API's draft and then its stages. Returns whether the cluster has the API.
@@ -164,8 +180,15 @@ async fn read_api(
 pub(crate) async fn copy(run: &Run<'_>, api: Api, open_domain: Option<&str>) -> Result<bool> {
     let of_all = open_domain.map(obstacle::of_domain).or_else(|| api.of_authorizers(run));
     let of_all = of_all.filter(|_| !run.options.allow_unprotected);
+    match api.is_service {
+        true => Box::pin(service::copy(run, &api.place, &api.name, api.stages, of_all)).await,
+        false => Box::pin(copy_parts(run, api, of_all)).await,
+    }
+}
+
+async fn copy_parts(run: &Run<'_>, api: Api, of_all: Option<Obstacle>) -> Result<bool> {
     let mut obstacles = ApiObstacles { of_all, of_draft: None };
-    let Api { place, name, stack, draft, stages, deployments, present, sends_credential } = api;
+    let Api { place, name, stack, draft, stages, deployments, present, sends_credential, .. } = api;
     let about = Item::about(place.protocol.kind(), &place.id, &name);
     let mut has_same_draft = false;
     if let Some(mut source) = draft {

@@ -5,7 +5,7 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use serde_json::json;
 
 use super::batch;
-use turnpike_catalog::Edit;
+use turnpike_catalog::{Edit, Feature};
 use turnpike_control::Control;
 use turnpike_control::wire::{Answer, Call, Error};
 
@@ -41,6 +41,12 @@ pub async fn import_documents(control: &Control, call: &Call) -> Result<Answer, 
             return Err(Error::bad_request(format!(
                 "The document {key:.200} is not valid. Import it as ExportDocuments has returned it."
             )));
+        }
+        if key.starts_with("services/") {
+            catalog
+                .require(Feature::SERVICES)
+                .await
+                .map_err(|it| Error::conflict(it.to_string()))?;
         }
         edit = edit.and(catalog.import_document(&key, bytes)?);
     }
