@@ -26,8 +26,6 @@ struct Comparison {
     secrets: Secrets,
     /// The `PropertyDifference`s.
     differences: Vec<Value>,
-    /// The names of the properties that have a difference.
-    drifted: Vec<String>,
 }
 
 /// A resource's `StackResourceDrift`. Returns `None` if the resource's type is not checked.
@@ -55,22 +53,6 @@ pub(crate) async fn drift(
     })))
 }
 
-/// Records a resource's drift, so that its next step reverts the drift. A modified resource then
-/// looks like one whose update has failed, and a deleted resource like one that was never created.
-pub(crate) async fn record(context: &Context<'_>, resource: &mut Resource) -> Result<(), Error> {
-    let Some(found) = Comparison::of(context, resource).await? else { return Ok(()) };
-    match (&found.actual, &mut resource.current) {
-        (Some(_), _) if found.drifted.is_empty() => {}
-        // The creation of a setting overwrites it, whereas its update may have nothing to change.
-        (Some(actual), Some(current)) if !resource_type(&resource.kind)?.is_setting => {
-            let attempted = current.attempted.get_or_insert_with(|| current.properties.clone());
-            found.drifted.iter().for_each(|name| attempted[name] = actual[name].clone());
-        }
-        _ => resource.current = None,
-    }
-    Ok(())
-}
-
 impl Comparison {
     async fn of(context: &Context<'_>, resource: &Resource) -> Result<Option<Self>, Error> {
         let Some(current) = &resource.current else { return Ok(None) };
@@ -81,8 +63,7 @@ impl Comparison {
         let secrets = Secrets::Members(each.filter(|(_, secrets)| secrets.any()).collect());
         let read = if_found((resource_type(&resource.kind)?.read)(&step).await);
         let read = secrets.withhold(&format!("Reading resource {}", resource.name), read)?;
-        let (differences, drifted) = (Vec::new(), Vec::new());
-        let mut this = Self { expected: json!({}), actual: None, secrets, differences, drifted };
+        let mut this = Self { expected: json!({}), actual: None, secrets, differences: Vec::new() };
         match read {
             Some(None) => return Ok(None),
             Some(Some(actual)) => this.add_properties(current, actual),
@@ -114,16 +95,13 @@ impl Comparison {
         for name in declared.chain(undeclared) {
             let Some(actual) = found.get(name) else { continue };
             let (expected, secrets) = (&current.properties[name], self.secrets.of(name));
-            let (path, known) = (format!("/{name}"), self.differences.len());
+            let path = format!("/{name}");
             if !expected.is_null() {
                 compare(&path, expected, actual, secrets, &mut self.differences);
                 self.expected[name] = expected.clone();
             }
             if exact.contains(name) && !secrets.any() {
                 find_additions(&path, expected, actual, &mut self.differences);
-            }
-            if self.differences.len() > known {
-                self.drifted.push(name.to_owned());
             }
             compared[name] = actual.clone();
         }

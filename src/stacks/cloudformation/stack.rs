@@ -162,12 +162,6 @@ pub(crate) struct Operation {
     pub(crate) on_failure: OnFailure,
     pub(crate) deadline: Option<i64>,
     pub(crate) retains_except_on_create: bool,
-    /// Whether an update also undoes the changes that were made outside the stack.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) reverts_drift: bool,
-    /// The resources whose drift such an update leaves.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(crate) keeps_drift: Vec<String>,
     /// The resources that a deletion or a rollback leaves as they are.
     pub(crate) skipped: Vec<String>,
     /// Whether a deletion leaves behind what it can't delete.
@@ -185,7 +179,7 @@ pub(crate) struct Instance {
     /// Its physical ID; empty while nothing has been made.
     pub(crate) id: String,
     pub(crate) properties: Value,
-    /// The properties of an update that has failed, or of drift to revert: it may have any of them.
+    /// The properties of an update that has failed: it may have any of them.
     pub(crate) attempted: Option<Value>,
     /// The secret parts of `properties` and `attempted`.
     pub(crate) secrets: Secrets,

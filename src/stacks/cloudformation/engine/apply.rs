@@ -8,10 +8,10 @@ use super::phase::{Phase, walk};
 use crate::handler::{Shape, Step};
 use crate::lifecycle::Draft;
 use crate::plan::{self, Wanted, changed};
-use crate::stack::{Instance, OnFailure, Operation, Resource, Status};
+use crate::stack::{Instance, OnFailure, Resource, Status};
 use crate::template::references::Graph;
 use crate::template::{Scope, has_unknown, members, template_error, text};
-use crate::{definition, drift, resource_type, warnings};
+use crate::{definition, resource_type, warnings};
 use turnpike_catalog::Edit;
 use turnpike_control::system_tags;
 use turnpike_control::wire::Error;
@@ -131,11 +131,7 @@ impl<'a> Phase<'a> {
             resource.obsolete.extend(resource.current.replace(before));
             self.end(resource, false, None).await?;
         }
-        let wanted = match self.record_drift(resource).await {
-            Ok(()) => self.wanted(scope, &resource.name).await,
-            Err(error) => Err(error),
-        };
-        let mut wanted = match wanted.and_then(known) {
+        let mut wanted = match self.wanted(scope, &resource.name).await.and_then(known) {
             Ok(wanted) => wanted,
             Err(error) => {
                 let reason = self.reason(Err(error))?;
@@ -179,18 +175,6 @@ impl<'a> Phase<'a> {
         } else {
             Ok(())
         }
-    }
-
-    /// Records a resource's drift if the operation reverts drift. A step that has begun has the record.
-    async fn record_drift(&self, resource: &mut Resource) -> Result<(), Error> {
-        let stack = &self.context.stack;
-        let is_untouched = resource.step.is_none() && resource.phase != stack.phase;
-        let Operation { reverts_drift, keeps_drift, .. } = &stack.operation;
-        let reverts = *reverts_drift && !keeps_drift.contains(&resource.name);
-        if reverts && !self.is_rollback() && is_untouched {
-            Box::pin(drift::record(self.context, resource)).await?;
-        }
-        Ok(())
     }
 
     async fn create(&self, resource: &mut Resource, wanted: Wanted) -> Result<(), Error> {

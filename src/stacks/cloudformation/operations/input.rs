@@ -14,7 +14,6 @@ use turnpike_control::wire::query::Form;
 use turnpike_identity::policy::Wildcards;
 use turnpike_model::rest::Strings;
 use turnpike_model::work;
-use turnpike_observe::clock::rfc3339_millis;
 
 /// Maximum length of a token, a description or an item of a list, in bytes.
 const MAX_TEXT: usize = 1024;
@@ -110,25 +109,6 @@ impl Target<'_> {
             retains_except_on_create: self.form.is_set("RetainExceptOnCreate"),
             ..Operation::default()
         })
-    }
-
-    /// Reads an update, with the parameters that AWS lacks (docs/stack-resources.md#drift-detection).
-    pub(super) fn update_operation(&self, stack: &Stack) -> Result<Operation, Error> {
-        let changed = rfc3339_millis(stack.updated.unwrap_or(stack.created));
-        if self.form.get("UnchangedSince").is_some_and(|expected| expected != changed) {
-            return Err(Error::validation(format!(
-                "Stack {} was updated at {changed}, after it was read. Try again.",
-                stack.name
-            )));
-        }
-        let keeps_drift = self.list("ResourcesToKeepDrift")?.unwrap_or_default();
-        match self.form.get("DeploymentMode") {
-            None if keeps_drift.is_empty() => self.operation(),
-            Some("REVERT_DRIFT") => {
-                Ok(Operation { reverts_drift: true, keeps_drift, ..self.operation()? })
-            }
-            _ => Err(Error::validation("DeploymentMode must be REVERT_DRIFT.")),
-        }
     }
 
     /// The stack, if the call repeats the one that has begun its operation.

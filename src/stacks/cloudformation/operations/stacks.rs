@@ -83,16 +83,14 @@ impl<'a> Target<'a> {
         // AWS applies transforms only after it has accepted the update.
         let is_same = prepared.is_same
             && structure::transforms(&parse(&prepared.definition.original)?).is_empty();
-        let operation = self.update_operation(&draft.stack)?;
-        let is_same = is_same && !operation.reverts_drift;
+        let operation = self.operation()?;
         if is_same && after == draft.stack.policy && draft.stack.role == self.stack()?.role {
             return Err(Error::validation("No updates are to be performed."));
         }
         policy::check(during.as_deref().or(draft.stack.policy.as_deref()), &prepared.changes)?;
-        if operation.reverts_drift && during.is_none() && draft.stack.policy.is_some() {
+        if self.form.get("DeploymentMode").is_some() {
             return Err(Error::validation(
-                "A stack policy cannot be checked for the changes that revert drift. Set \
-                 StackPolicyDuringUpdateBody, or omit DeploymentMode.",
+                "DeploymentMode is not supported. If `turnpike apply` has sent it, upgrade that command.",
             ));
         }
         draft.stack.policy = after;

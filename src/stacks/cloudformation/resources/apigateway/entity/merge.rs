@@ -37,11 +37,6 @@ impl Merge {
             if self.emptied.contains(&name) {
                 gone(name).for_each(|(key, was)| value[key] = empty(was));
             }
-            // The entry of a route that is only deployed can stay, but would be rejected if it were sent.
-            let omits_equal = name == self.deleted && step.context.stack.operation.reverts_drift;
-            if let Some(entries) = value.as_object_mut().filter(|_| omits_equal) {
-                entries.retain(|key, entry| *entry != old[name][key]);
-            }
             body.insert(name.to_owned(), value);
         }
         let entries = format!("{}/{}", request.path, self.deleted.to_ascii_lowercase());
