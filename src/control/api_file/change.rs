@@ -95,11 +95,14 @@ fn differences(before: &Service, after: &Service, openings: &[Opening]) -> Vec<S
     found.retain(|it| !(is_whole && is_detail(&it.setting)));
     found.extend(RouteChanges::new(before, after, openings).all());
     if before.document != after.document || (found.is_empty() && before != after) {
-        let setting = if before.document == after.document { "routes" } else { "openapi" };
-        let [old, new] =
-            [(before, "the served document"), (after, "the file's document")].map(|(it, text)| {
-                (it.document.is_some() || setting == "routes").then(|| text.to_owned())
-            });
+        let (setting, what) = if before.document == after.document {
+            ("routes", "details")
+        } else {
+            ("openapi", "document")
+        };
+        let [old, new] = [(before, "the served"), (after, "the file's")].map(|(it, text)| {
+            (it.document.is_some() || setting == "routes").then(|| format!("{text} {what}"))
+        });
         found.push(SettingDifference::new(setting, old, new));
     }
     found
@@ -213,8 +216,11 @@ impl<'a> RouteChanges<'a> {
             let Some((known, old)) = self.routes[0].get(&pattern.shape()) else { continue };
             shared += 1;
             let key = pattern.to_string();
-            let values: [BTreeMap<_, Value>; 2] =
-                [(0, *old), (1, new)].map(|(side, it)| terms::of_route(self.services[side], it));
+            let values: [BTreeMap<_, Value>; 2] = [(0, *old), (1, new)].map(|(side, it)| {
+                let slash =
+                    it.has_trailing_slash.then(|| ("trailing slash".to_owned(), json!("accepted")));
+                terms::of_route(self.services[side], it).into_iter().chain(slash).collect()
+            });
             for difference in SettingDifference::between(&values[0], &values[1]) {
                 let name = (
                     difference.setting.clone(),

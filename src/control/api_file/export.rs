@@ -15,6 +15,8 @@ use turnpike_model::service::{Service, ServiceRoute, origin_of};
 /// The settings that a route gets from the entries that cover it, each with the value that undoes it.
 const INHERITED: [(&str, Option<&str>); 4] =
     [("auth", None), ("backend", None), ("cost", Some("1")), ("validate", Some("true"))];
+/// A larger document stays on one line, so that the file is within its limit.
+const MAX_INDENTED: usize = 256 << 10;
 const CREDENTIAL: &str = "backend-credential.header";
 
 /// The file for a service. `others` has the settings that are no part of a deployment.
@@ -44,10 +46,13 @@ pub fn write_file(name: &str, service: &Service, others: &SettingValues) -> Stri
     if entries != json!({}) {
         file["routes"] = entries;
     }
-    let document =
-        service.document.as_ref().and_then(|it| serde_json::from_str::<Value>(&it.text).ok());
-    let document =
-        document.map(|it| format!("openapi: |\n  {}\n", format!("{it:#}").replace('\n', "\n  ")));
+    let document = service.document.as_ref().map(|it| {
+        let parsed =
+            (it.text.len() <= MAX_INDENTED).then(|| serde_json::from_str::<Value>(&it.text).ok());
+        let text =
+            parsed.flatten().map_or(it.text.clone(), |it| format!("{it:#}").replace('\n', "\n  "));
+        format!("openapi: |\n  {text}\n")
+    });
     format!(
         "{}\n{}",
         serde_saphyr::to_string(&file).unwrap_or_default().trim_end(),
@@ -64,7 +69,11 @@ fn entries(
     // The patterns that differ from the top level in each setting, with those that they also affect.
     let differing = INHERITED.map(|(name, _)| {
         let found = routes.iter().filter(|(_, it)| it.1.get(name) != top.get(name));
-        Vec::from_iter(found.flat_map(|(it, _)| [(*it).clone(), beside(it)]))
+        Vec::from_iter(
+            found
+                .flat_map(|(it, _)| [Some((*it).clone()), (name == "auth").then(|| beside(it))])
+                .flatten(),
+        )
     });
     let differing = differing
         .each_ref()
@@ -75,7 +84,9 @@ fn entries(
         own.retain(|name, value| top.get(name) != Some(value));
         for ((name, default), others) in INHERITED.iter().zip(&differing) {
             let is_possible = *name != "validate" || route.documentation.is_some();
-            if is_possible && !others.overlapping(pattern).is_empty() {
+            // A narrower entry does not affect a route, which must then follow the top level's changes.
+            let affects = |other: &RoutePattern| other.is_same(pattern) || !pattern.covers(other);
+            if is_possible && others.overlapping(pattern).iter().any(|it| affects(it.0)) {
                 own.insert(
                     (*name).to_owned(),
                     values.get(*name).cloned().unwrap_or(json!(default)),

@@ -332,6 +332,19 @@ fn no_side_of_a_rollout_admits_a_request_that_the_other_rejects() {
 }
 
 #[test]
+fn the_routes_of_an_exported_file_still_follow_its_top_level() {
+    let service =
+        with("routes: {/admin: {auth: key, backend: 'http://b'}, GET /a: {auth: key}}").service;
+    let text = write_file("shop", &service, &SettingValues::new());
+    let text = text.replacen("auth: none", "auth: key", 1).replacen("localhost:8000", "c", 1);
+    let routes = wanted(text.as_bytes(), None).expect("a valid file").service.routes;
+    assert!(
+        routes.values().all(|it| it.auth.needs_key && !it.backend.contains("localhost")),
+        "{text}"
+    );
+}
+
+#[test]
 fn an_exported_file_describes_the_same_service() {
     let mut random = StdRng::seed_from_u64(2);
     let examples = [None, Some("production")]

@@ -291,8 +291,8 @@ fn scope(text: &str) -> Result<String, String> {
 }
 
 fn host_name(text: &str) -> Result<String, String> {
-    let is_label = |label: &str| !label.is_empty() && is_alphanumeric_or(label, "-");
-    let is_valid = text.contains('.') && text.split('.').all(is_label);
+    let is_label = |it: &str| (1..=63).contains(&it.len()) && is_alphanumeric_or(it, "-");
+    let is_valid = text.len() <= 253 && text.contains('.') && text.split('.').all(is_label);
     require(is_valid, &text.to_ascii_lowercase(), "a host name such as api.example.com")
 }
 

@@ -19,6 +19,7 @@ use turnpike_model::annotations::Annotations;
 use turnpike_model::http::ServiceStage;
 use turnpike_model::service::{RouteAuth, RouteRate, Service, ServiceRoute};
 use turnpike_model::transparent::is_credential_header;
+use turnpike_sales::Terms;
 
 /// Maximum size of an OpenAPI document, in bytes.
 pub const MAX_DOCUMENT: usize = 4 << 20;
@@ -148,7 +149,7 @@ impl Environment {
     /// The OpenAPI document.
     pub fn openapi(&self) -> Option<DocumentSource<'_>> {
         let value = self.settings.openapi.as_ref()?.trim();
-        Some(if value.contains('\n') {
+        Some(if value.contains('\n') || value.starts_with('{') {
             DocumentSource::Text(value)
         } else {
             DocumentSource::Path(value)
@@ -211,6 +212,18 @@ fn check(file: &Environment) -> Result<(), FileError> {
             let keys = [&credential.keys()[..], &["header"]].concat();
             return Err(file.error(&keys, "expected an end-to-end header, such as x-token"));
         }
+    }
+    for (plan, offer) in file.portal().into_iter().flat_map(Portal::offers) {
+        let (price, checkout, requires_approval) = offer.terms();
+        let terms = Terms {
+            requires_approval,
+            price: price.map(Into::into),
+            checkout_url: checkout.map(Into::into),
+        };
+        let problem = |it: turnpike_sales::Error| it.to_string().replace("checkoutUrl", "checkout");
+        terms
+            .after(Terms::default())
+            .map_err(|it| file.error(&["portal", "offers", plan], problem(it)))?;
     }
     let Some(domain) = &settings.domain else { return Ok(()) };
     let problem = match file.certificate() {

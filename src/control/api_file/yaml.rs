@@ -10,8 +10,8 @@ use serde_saphyr::{DeserializeError, DuplicateKeyPolicy, Spanned, TagPolicy};
 
 use turnpike_control::text_file;
 
-/// Maximum size of a file, in bytes.
-pub const MAX_FILE: usize = 1 << 20;
+/// Maximum size of a file, which may contain its document, in bytes.
+pub const MAX_FILE: usize = 5 << 20;
 /// Maximum number of values, with aliases expanded.
 const MAX_VALUES: usize = 100_000;
 /// Maximum nesting. The deepest setting has nine levels.

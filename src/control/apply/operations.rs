@@ -71,6 +71,12 @@ impl ServiceCall<'_> {
             if let Some(found) = found.as_ref().filter(|_| commits) {
                 self.authorize_takeover(found, "PATCH")?;
             }
+            let known = found.as_ref().and_then(|it| it.record.domain.as_ref());
+            if let Some(name) =
+                file.domain().filter(|name| commits && known.is_none_or(|it| it.name != *name))
+            {
+                self.authorize_domain(&staged, name)?;
+            }
             let attempt = Attempt { staged: &staged, wanted: &wanted, request: &request, by: &by };
             let mut review = Box::pin(attempt.run(found)).await?;
             // A new API replaces nothing, so it needs no confirmation.
@@ -198,8 +204,8 @@ impl ServiceCall<'_> {
             match served.has_all_paths() && !validates {
                 true => served.routes.values_mut().for_each(|it| it.documentation = None),
                 false => {
-                    let text =
-                        describe_stage(self.control, self.call, &api.id, &own.name)?.to_string();
+                    let described = describe_stage(self.control, self.call, &api.id, &own.name)?;
+                    let text = with_slashes(described, &served).to_string();
                     served.document = Some(ServiceDocument { text, ..ServiceDocument::default() });
                 }
             }
@@ -300,15 +306,22 @@ impl ServiceCall<'_> {
         Found { api, takeover, .. }: &Found,
         method: &str,
     ) -> Result<(), Error> {
-        let (Some(_), region) = (takeover, &self.control.settings.region) else { return Ok(()) };
-        let resource =
-            format!("arn:{}:apigateway:{region}::/apis/{}", arn::partition(region), api.id);
-        let need = Need::new(format!("apigateway:{method}"), resource).with_tags(
-            &api.tags,
-            &Strings::new(),
-            &[],
-        );
+        let Some(_) = takeover else { return Ok(()) };
+        let need = self.need(method, &format!("/apis/{}", api.id), &api.tags);
         need.with_key("apigateway:resource/apiname", [api.name.clone()]).check(self.caller)
+    }
+
+    /// A new domain name takes its requests from a wildcard that covers it.
+    fn authorize_domain(self, staged: &Staged<'_>, name: &str) -> Result<(), Error> {
+        let wildcard = format!("*.{}", name.split_once('.').map_or("", |it| it.1));
+        let Some(found) = staged.value(&keys::domain_name(&wildcard))? else { return Ok(()) };
+        self.need("PATCH", &format!("/domainnames/{wildcard}"), &found.tags).check(self.caller)
+    }
+
+    fn need(self, method: &str, path: &str, tags: &Strings) -> Need {
+        let region = &self.control.settings.region;
+        let resource = format!("arn:{}:apigateway:{region}::{path}", arn::partition(region));
+        Need::new(format!("apigateway:{method}"), resource).with_tags(tags, &Strings::new(), &[])
     }
 
     async fn require_services(self) -> Result<(), Error> {
@@ -316,4 +329,16 @@ impl ServiceCall<'_> {
         lacking
             .map_err(|it| Error::told(409, MISSING_FEATURE, format!("{it} Nothing was changed.")))
     }
+}
+
+/// Gives the paths of a document the trailing slashes that an import has kept only in their backends' URLs.
+fn with_slashes(mut document: Value, service: &Service) -> Value {
+    for (pattern, _) in service.routes.iter().filter(|(_, route)| route.has_trailing_slash) {
+        if let Some(item) =
+            document["paths"].as_object_mut().and_then(|it| it.remove(&pattern.backend_path()))
+        {
+            document["paths"][pattern.backend_path() + "/"] = item;
+        }
+    }
+    document
 }

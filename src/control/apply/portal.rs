@@ -62,8 +62,7 @@ pub(crate) async fn write(
     }
     let Some(id) = id else { return Ok(()) };
     record.former_portals.remove(&(id.clone(), record.stage.clone()));
-    let is_published = staged.require(&keys::portal(&id))?.is_published;
-    if !is_published || product(staged, &id, record, &record.stage)?.is_none() {
+    if product(staged, &id, record, &record.stage)?.is_none() {
         record.edition.clear();
     }
     set_offers(staged, &id, wanted, record).await
@@ -180,6 +179,7 @@ pub(crate) async fn show(
     portal: &str,
     record: &ServiceRecord,
 ) -> Result<(), Error> {
+    let before = staged.require(&keys::portal(portal))?;
     add_portal_stage(
         &staged.control,
         &Call::default(),
@@ -187,7 +187,12 @@ pub(crate) async fn show(
         (record.api.clone(), record.stage.clone()),
     )
     .await?;
-    publish(staged, portal).await
+    // Only its operator reopens a portal that was disabled.
+    if before.is_published || before.products.is_empty() {
+        publish(staged, portal).await
+    } else {
+        Ok(())
+    }
 }
 
 async fn publish(staged: &Staged<'_>, portal: &str) -> Result<(), Error> {
@@ -205,5 +210,6 @@ pub(crate) async fn url(staged: &Staged<'_>, record: &ServiceRecord) -> Option<S
         .call("GET", &format!("/v2/portals/{}", record.portal.as_ref()?), Value::Null)
         .await
         .ok()?;
-    Some(text(&found["portalUrl"]).to_owned()).filter(|_| !record.edition.is_empty())
+    Some(text(&found["portalUrl"]).to_owned())
+        .filter(|_| !record.edition.is_empty() && found["publishStatus"] != "DISABLED")
 }

@@ -228,6 +228,16 @@ impl Attempt<'_> {
         {
             review.notes.extend(self.wanted.repairs.iter().map(|it| format!("openapi: {it}")));
         }
+        if self.wanted.plans.is_empty() && !plans::current(self.staged, record)?.is_empty() {
+            review.notes.push("the plans stay until the routes are open; apply again after the rollout to remove them".into());
+        }
+        let portal =
+            record.portal.as_ref().map(|id| self.staged.value(&keys::portal(id))).transpose()?;
+        if portal.flatten().is_some_and(|it| !it.is_published && !it.products.is_empty()) {
+            review
+                .notes
+                .push("the portal is disabled; to show it, run `turnpike portal publish`".into());
+        }
         let further = plans_of(self.staged, &record.api)?.into_values();
         review.notes.extend(
             further.filter(|it| !record.plans.values().any(|own| *own == it.id)).map(|it| {

@@ -20,6 +20,15 @@ pub enum ApiDefinition {
     Service(http::Snapshot, Box<Service>),
 }
 
+impl From<DeployedApi> for ApiDefinition {
+    fn from(DeployedApi { snapshot, service }: DeployedApi) -> Self {
+        match service {
+            Some(service) => Self::Service(snapshot, Box::new(service)),
+            None => Self::V2(snapshot),
+        }
+    }
+}
+
 impl ApiDefinition {
     /// Reads a stored deployment, if it exists.
     pub fn deployed(
@@ -33,12 +42,7 @@ impl ApiDefinition {
         });
         Ok(match (rest, http) {
             (Some(snapshot), _) => Some(Self::Rest(snapshot.read()?)),
-            (None, Some(deployed)) => Some(match deployed.read()? {
-                DeployedApi { snapshot, service: Some(service) } => {
-                    Self::Service(snapshot, Box::new(service))
-                }
-                DeployedApi { snapshot, service: None } => Self::V2(snapshot),
-            }),
+            (None, Some(deployed)) => Some(deployed.read()?.into()),
             (None, None) => None,
         })
     }
@@ -54,7 +58,10 @@ impl ApiDefinition {
                     Some((key.to_string(), json!(it.rate.as_ref()?.limit)))
                 });
                 let Service { firewall, rate, cache, pools, .. } = &**service;
-                let own = json!({"firewall": firewall, "rate": rate, "rates": rates.collect::<Value>(), "cache": cache, "pools": pools});
+                let own = json!({
+                    "firewall": firewall, "rate": rate, "rates": rates.collect::<Value>(),
+                    "cache": cache, "pools": pools,
+                });
                 parts.insert(SERVICE.to_owned(), own);
                 parts
             }

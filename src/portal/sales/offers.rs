@@ -59,7 +59,7 @@ impl Sales {
 
 impl Terms {
     /// Applies these terms as a change of the previous terms.
-    fn after(&self, previous: Self) -> Result<Self> {
+    pub fn after(&self, previous: Self) -> Result<Self> {
         let is_set = |text: &String| !text.trim().is_empty();
         let price = self.price.clone().or(previous.price).filter(is_set);
         let checkout_url = self.checkout_url.clone().or(previous.checkout_url).filter(is_set);

@@ -4,6 +4,7 @@ import pytest
 
 from api_files import ELSEWHERE, QUICK, ApiFile, Calling, as_user
 from conftest import eventually, fetch, free_port, replace
+from consoles import Visitor
 from identities import statement, user
 from targets import Target, failing
 
@@ -104,6 +105,12 @@ def test_a_call_that_would_edit_a_service_is_refused_and_names_the_file(file, on
     words = ["--name", file.name, "--backend", urls(targets[1])[0], "--stage=test", "--yes"]
     assert "api.yaml" in one.command("import", *words).stderr
     assert file.differences() == {}
+
+
+def test_the_console_names_the_file_and_finds_nothing_undeployed(file, one):
+    file.write(allow="127.0.0.1", limits={"rate": "9/second"}).apply()
+    page = Visitor(one).as_root().page(f"/apis/{file.api}/routes")
+    assert "api.yaml" in page and "/{proxy+}" in page and "Undeployed" not in page
 
 
 def test_operations_survive_an_apply(file, one, targets):
@@ -288,6 +295,14 @@ def test_each_command_needs_only_its_policy(file, one, tmp_path, targets):
             file.write(cache="1s").run("apply", "--yes", "--wait", **as_user(key))
     own = statement(["turnpike:ApplyService"], f"arn:aws:turnpike:*:*:/services/{file.name}")
     with user(iam, name, own) as key:
+        wildcard = {
+            "DomainName": f"*.{name}.example.com",
+            "DomainNameConfigurations": [{"CertificateName": "a"}],
+        }
+        one.client("apigatewayv2").create_domain_name(**wildcard)
+        file.write(domain={"name": f"pay.{name}.example.com", "tls": False})
+        assert "apigateway:PATCH" in file.run("apply", "--yes", status=1, **as_user(key)).stderr
+        file.write(domain=None)
         other = ApiFile(one, tmp_path, backend=urls(targets[0]))
         assert "is not authorized" in other.run("apply", status=1, **as_user(key)).stderr
         assert (

@@ -231,6 +231,9 @@ def test_a_portal_shows_the_api_and_outlasts_it(file, one):
     assert list(file.differences()) == ["portal.offers.pro"]
     file.write(portal=portal | {"offers": {"pro": {}}}, routes={"GET /more": {}}).apply()
     assert offers() == {f"{file.name}-pro": None} and file.differences() == {}
+    one.command("portal", "disable", portal["name"])
+    assert "the portal is disabled" in file.run("diff").stdout
+    assert file.write(cache="1s").apply().applied["portalUrl"] is None
     file.write(portal=None).apply()
     assert offers() == {} and file.differences() == {}
     client = one.client("apigatewayv2")

@@ -56,6 +56,16 @@ def test_an_exported_import_is_taken_over_without_a_failed_request(file, one, ba
     assert exported(file) and file.settings == before
 
 
+def test_an_imported_document_keeps_its_trailing_slashes(file, backend):
+    paths = {"/dir/": {"get": {}}, "/dir/{name}/": {"get": {}}, "/plain": {"get": {}}}
+    document = {"openapi": "3.0.3", "info": {"title": file.name, "version": "1"}, "paths": paths}
+    (path := file.path.parent / "openapi.json").write_text(json.dumps(document))
+    imported(file, backend, path, "--transparent")
+    statuses = lambda: [file.call(it).status for it in ("/dir/", "/dir/a/", "/plain", "/other")]
+    before = statuses()
+    assert exported(file) and file.apply() and statuses() == before == [200, 200, 200, 404]
+
+
 def test_a_takeover_needs_the_right_to_change_the_api_and_drops_no_guard_unasked(
     file, one, backend
 ):

@@ -142,6 +142,11 @@ impl FileStack {
         self.obsolete.extend(
             own.iter().map(|it| keys::waf_association(&it.api, &it.stage).as_str().to_owned()),
         );
+        if !own.is_empty()
+            && acl.definition.get("DefaultAction").is_none_or(|it| it.get("Allow").is_none())
+        {
+            self.losses.insert("the default action of the web ACL".to_owned());
+        }
         for rule in
             acl.definition.get("Rules").into_iter().flat_map(items).filter(|_| !own.is_empty())
         {

@@ -11,6 +11,7 @@ use turnpike_catalog::{Documents, Edit, Stored, keys};
 use turnpike_control::wire::{Answer, Error, Members};
 use turnpike_model::http::{Api, Deployment, Snapshot, SnapshotIntegration, SnapshotRoute, Stage};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
+use turnpike_model::service::DeployedApi;
 use turnpike_rollouts::ApiDefinition;
 
 /// What AWS's messages call a deployment.
@@ -171,15 +172,8 @@ pub(super) fn take(documents: &Documents<'_>, api: Api) -> Result<Snapshot, Erro
 /// The same, whether it could be deployed or not.
 pub(crate) fn current(documents: &Documents<'_>, api: Api) -> Result<Snapshot, Error> {
     let id = &api.id;
-    if api.file.is_some() {
-        // A service has no draft. It is the newest deployment that its stage serves.
-        let stage = documents.list(&keys::api_stages(id))?.pop();
-        let newest = stage.and_then(|it| it.value.served().deployments().last().cloned());
-        if let Some(found) =
-            newest.map(|it| documents.get(&keys::api_snapshot(id, &it))).transpose()?.flatten()
-        {
-            return Ok(found.value);
-        }
+    if let Some(found) = of_service(documents, &api)? {
+        return Ok(found.snapshot);
     }
     let mut routes = Vec::new();
     for found in documents.list(&keys::routes(id))? {
@@ -213,5 +207,17 @@ pub(crate) fn draft(
     api: &ApiId,
 ) -> Result<Option<ApiDefinition>, Error> {
     let Some(found) = documents.get(&keys::api(api))? else { return Ok(None) };
-    Ok(Some(ApiDefinition::V2(current(documents, found.value)?)))
+    Ok(Some(match of_service(documents, &found.value)? {
+        Some(deployed) => deployed.into(),
+        None => ApiDefinition::V2(current(documents, found.value)?),
+    }))
+}
+
+/// A service has no draft. It is the newest deployment that its stage serves.
+fn of_service(documents: &Documents<'_>, api: &Api) -> Result<Option<DeployedApi>, Error> {
+    let Some(_) = api.file else { return Ok(None) };
+    let stage = documents.list(&keys::api_stages(&api.id))?.pop();
+    let newest = stage.and_then(|it| it.value.served().deployments().last().cloned());
+    let found = newest.map(|it| documents.get(&keys::deployed_api(&api.id, &it))).transpose()?;
+    Ok(found.flatten().map(|it| it.value))
 }

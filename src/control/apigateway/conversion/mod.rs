@@ -84,6 +84,9 @@ fn read(documents: &Documents<'_>, id: &ApiId, findings: &mut Findings) -> Resul
     let found = found.filter(|found| found.value.protocol == http::Protocol::Http);
     let found =
         found.ok_or_else(|| Error::not_found(format!("Invalid API identifier specified {id}")))?;
+    if found.value.file.is_some() {
+        findings.lost(API, "the file's allow, deny, attacks, rates, cache, pools and credentials");
+    }
     apigatewayv2::deployments::current(documents, found.value).map(Source::Http)
 }
 

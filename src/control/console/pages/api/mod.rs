@@ -80,11 +80,21 @@ impl<'v> Api<'v> {
     /// An empty page with the API's menu.
     pub(super) fn page(&self, title: &str) -> Page<'v> {
         let (name, base) = (self.shown.str("name"), self.visit.href("/{apis}/{api}"));
-        let own = PAGES.iter().filter(|(.., protocols)| protocols.contains(&self.protocol));
+        let file = self.shown["file"].as_str();
+        let own = PAGES.iter().filter(|(_, path, protocols)| {
+            protocols.contains(&self.protocol)
+                && (file.is_none() || !["import", "settings"].contains(path))
+        });
         let links = own.map(|(label, path, _)| ((*label).to_owned(), format!("{base}/{path}")));
         let mut page =
             Page::new(self.visit, title).below("APIs", "/apis").below(name, "/{apis}/{api}");
         page.menu = Some((name.to_owned(), links.collect()));
+        page.parts.extend(file.map(|file| html! {
+            p.note {
+                "The file " code { (file) } " manages this API, and has its addresses, rates and cache. "
+                "To change the API, edit that file and run " code { "turnpike apply" } "."
+            }
+        }));
         page.parts.extend(self.undeployed.banner(self.visit));
         page
     }
