@@ -10,6 +10,7 @@ mod review;
 
 mod completion;
 
+mod credentials;
 mod deployment;
 mod domain;
 mod plans;

@@ -7,7 +7,7 @@ use crate::deployment::{self, Deployer};
 use crate::found::{Found, plans_of};
 use crate::messages::{ApplyRequest, Review};
 use crate::staged::{Staged, call_json};
-use crate::{domain, plans, portal};
+use crate::{credentials, domain, plans, portal};
 use turnpike_api_file::{
     DEFAULT_PLAN, LOG_FORMAT, ServiceChange, SettingDifference, SettingValues, Timing, WantedApi,
     digest, log_format_with_units,
@@ -134,7 +134,7 @@ impl Attempt<'_> {
             "a new stage has no rollout; change the stage and the routes or backends in separate applies".to_owned()
         }));
         let (secrets, mut deployer) =
-            (deployment::secrets(staged, found)?, Deployer::new(staged, wanted, found, by)?);
+            (credentials::read(staged, found)?, Deployer::new(staged, wanted, found, by)?);
         if let Some(takeover) = &found.takeover {
             deployment::clear(staged, &record.api, takeover).await?;
             let source = if takeover.stack.is_some() { "a stack" } else { "AWS's calls" };
@@ -163,13 +163,8 @@ impl Attempt<'_> {
         deployer.finish(record).await?;
         differences.extend(ended);
         differences.extend(
-            deployment::store_secrets(
-                staged,
-                (wanted, &request.secrets.credentials),
-                record,
-                &secrets,
-            )
-            .await?,
+            credentials::write(staged, (wanted, &request.secrets.credentials), record, &secrets)
+                .await?,
         );
         review.differences = differences;
         Ok(omissions)

@@ -1,13 +1,15 @@
-"""From `turnpike import` to a file, and from a file to AWS's calls."""
+"""From `turnpike import` or a stack of 0.5.0 to a file, and from a file to AWS's calls."""
 
 import json
+import subprocess
 
 import pytest
 import yaml
 
 from api_files import ApiFile, Calling, as_user
-from conftest import eventually
+from conftest import BINARY, eventually, nodes
 from identities import statement, user
+from releases import PREVIOUS, needs_previous
 
 
 @pytest.fixture
@@ -111,3 +113,46 @@ def test_an_imported_credential_belongs_to_a_stage_and_an_origin(file, one, back
     words = ["--name", file.name, "--backend", f"http://{backend}", "--stage=test", "--yes"]
     assert one.command("import", *words, *credential("third")).returncode == 0
     assert [sent("live"), sent("test")] == [["Bearer first"], ["Bearer third"]]
+
+
+@needs_previous
+def test_a_stack_is_taken_over_once_all_members_are_upgraded(tmp_path, backend):
+    def upgrade(node):
+        node.stop()
+        node.binary = BINARY
+        node.start().wait_ready()
+
+    with nodes(tmp_path, 2, lambda _: {"binary": PREVIOUS}) as (old, new):
+        file = ApiFile(new, tmp_path, backend=[f"http://{backend}"], plans={"a": {}})
+        file.write(allow="127.0.0.0/8", attacks="block", backend_credential={"env": "TOKEN"})
+        variables = new.environment | {"TURNPIKE_ADMIN_URL": new.admin, "TOKEN": "secret"}
+        words = ["apply", file.path, "--yes", "--output=json"]
+        file.applied = json.loads(subprocess.check_output([PREVIOUS, *words], env=variables))
+        key, api, file.variables = file.key("a"), file.api, {"TOKEN": "secret"}
+
+        waf, scope = old.client("wafv2"), {"Scope": "REGIONAL"}
+        [name] = [
+            {"Name": it["Name"], "Id": it["Id"]} for it in waf.list_web_acls(**scope)["WebACLs"]
+        ]
+        acl = waf.get_web_acl(**name, **scope)
+        kept = {it: acl["WebACL"][it] for it in ("Rules", "VisibilityConfig")}
+        waf.update_web_acl(
+            **name, **scope, **kept, LockToken=acl["LockToken"], DefaultAction={"Block": {}}
+        )
+
+        upgrade(new)
+        assert "Nothing was changed" in file.run("apply", "--yes", status=1).stderr
+        waiting = [BINARY, *words, "--upgrade-timeout=1m"]
+        with subprocess.Popen(waiting, env=variables, stderr=subprocess.PIPE, text=True) as command:
+            upgrade(old)
+            assert "remove the default action of the web ACL" in command.communicate()[1]
+        assert file.call(headers=key).status == 403
+
+        assert file.apply("--allow-unprotected").api == api and file.differences() == {}
+        assert b"Bearer secret" in file.call(node=old, headers=key).body
+        assert file.call("/?id=1'+or+1=1--", headers=key).status == 403
+        left = [
+            waf.list_web_acls(**scope)["WebACLs"],
+            new.client("cloudformation").describe_stacks()["Stacks"],
+        ]
+        assert [*left, new.client("elbv2").describe_load_balancers()["LoadBalancers"]] == [[]] * 3

@@ -96,12 +96,6 @@ impl AccessTable {
     fn router(&self) -> PatternRouter<'_, RouteAccess> {
         PatternRouter::new(self.routing, &self.routes)
     }
-
-    /// Whether this table has a route for a request for which `other` has none.
-    pub fn routes_more_than(&self, other: &Self) -> bool {
-        let (ours, theirs) = (self.router(), other.router());
-        self.routes.keys().any(|pattern| ours.takes_from(pattern, &theirs, None))
-    }
 }
 
 /// A set of addresses.
