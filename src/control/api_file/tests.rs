@@ -115,6 +115,37 @@ fn an_environment_merges_entries_and_replaces_other_settings() {
 }
 
 #[test]
+fn every_limit_is_tested_without_a_cluster() {
+    let many = |count, item: fn(u32) -> String| Vec::from_iter((0..count).map(item)).join(", ");
+    let nested = format!("{{{}: ", "k".repeat(1000)).repeat(12)
+        + &format!("[{}]", many(90_000, |_| "1".into()));
+    for (settings, expected) in [
+        (format!("allow: [{}]", many(10_001, |it| format!("'::{it:x}'"))), "the limit is 10000"),
+        (format!("routes: {{{}}}", many(2501, |it| format!("/r{it}: {{}}"))), "the limit is 2500"),
+        (format!("plans: {{{}}}", many(51, |it| format!("p{it}: {{}}"))), "the limit is 50"),
+        (format!("routes: {{/{}: {{}}}}", "a".repeat(800)), "at most 512 characters"),
+        (
+            format!(
+                "routes: {{/a: {{backend: [{}]}}}}",
+                many(1001, |it| format!("'http://h{it}'"))
+            ),
+            "at most 1000 URLs",
+        ),
+        (
+            format!(
+                "routes: {{{}}}",
+                many(201, |it| format!("/r{it}: {{backend: ['http://h{it}']}}"))
+            ),
+            "at most 200 pools",
+        ),
+        (format!("headers: {nested}{}", "}".repeat(12)), "unknown key"),
+    ] {
+        let error = wanted(format!("{START}{settings}").as_bytes(), None).err().map(|it| it.0);
+        assert!(error.as_ref().is_some_and(|it| it.contains(expected)), "{expected}: {error:?}");
+    }
+}
+
+#[test]
 fn all_routes_can_share_one_anchor() {
     let others: String = (1..2000).map(|it| format!("  /r{it}: *a\n")).collect();
     assert_eq!(

@@ -141,7 +141,12 @@ pub(super) fn held_rollouts(figures: &Figures) -> Vec<Problem> {
         let summary =
             format!("The rollout on {place} is {progress} at {percent}% of the requests.");
         Some(Problem {
-            detail: Some(last.reason.clone()),
+            detail: Some(
+                match open.progress == RolloutProgress::Paused && last.judgement.is_none() {
+                    true => format!("an operator has paused it ({})", last.reason),
+                    false => last.reason.clone(),
+                },
+            ),
             since: i64::try_from(last.at / 1000).ok(),
             change: start(&open),
             command: command(&[

@@ -47,6 +47,8 @@ def test_an_opening_waits_for_the_promotion(file, issuer):
     assert file.write(auth="none").apply().call(headers=key).status == 200
     eventually(lambda: "50.0 %" in file.command("canary", "status").stdout)
     assert {file.call().status for _ in range(20)} == {401}
+    file.command("canary", "pause")
+    eventually(lambda: "an operator has paused it" in file.node.command("status").stdout, pause=0.3)
     file.command("canary", "promote")
     assert file.call().status == 200
 

@@ -424,6 +424,9 @@ def test_a_browser_can_call_the_api_and_read_its_errors(service):
 def test_only_a_true_preflight_needs_no_key(service, route):
     words = ("--quota", "5/day", "--route", route)
     service.imports(*words)
+    assert service.get("/a", "OPTIONS", PREFLIGHT).status == 403
+    service.tag("", {"turnpike:preflights": "open"})
+    service.imports(*words, "--allow-unprotected")
     preflight = service.get("/a", "OPTIONS", PREFLIGHT)
     assert (preflight.status, preflight.headers["x-backend"], preflight.body) == (200, "echo", b"")
     for path, method, headers, body in [
@@ -447,6 +450,8 @@ def test_a_preflight_that_becomes_another_call_needs_a_key(service):
     integration = {"type": "http_proxy", "httpMethod": "DELETE", "uri": service.backend}
     integration["payloadFormatVersion"] = "1.0"
     service.paths["/orders"]["options"] = {"x-amazon-apigateway-integration": integration}
-    result = service.imports("--quota", "5/day")
+    service.imports("--quota", "5/day")
+    service.tag("", {"turnpike:preflights": "open"})
+    result = service.imports("--quota", "5/day", "--allow-unprotected")
     assert "--backend does not apply to OPTIONS /orders" in " ".join(result["warnings"])
     assert service.get("/orders", "OPTIONS", PREFLIGHT).status == 403
