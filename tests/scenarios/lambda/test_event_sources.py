@@ -117,8 +117,9 @@ def test_an_error_and_a_malformed_response_fail_the_batch(connect, received, sou
     queue, results = sources.queue("a", VisibilityTimeout="1"), iter(["raise", failed("unknown")])
     received.behavior[queue] = lambda _: next(results, None)
     connect(queue, **PARTIAL)
+    # The queue can look empty at the moment when its message becomes visible again.
+    eventually(lambda: len(received.records(queue)) >= 3, within=60, pause=0.2)
     eventually(lambda: sources.depth(queue) == 0, within=60, pause=0.2)
-    assert len(received.records(queue)) >= 3
 
 
 def test_filtered_messages_are_deleted_and_a_window_fills_the_batch(connect, received, sources):

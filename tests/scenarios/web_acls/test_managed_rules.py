@@ -40,7 +40,7 @@ def test_a_group_counts_by_route_on_all_nodes_and_then_blocks(three, backend):
     update(three[0], acl, {"sql": (managed("SQLi"), AS_IS)})
     assert [api.ask(f"GET {path}").status for path in paths] == [403] * 4 + [200]
     assert counted(three[0], acl) == {}
-    assert "No web ACL has the name none" in three[0].command("counted", "none").stderr
+    assert "No service or web ACL has the name none" in three[0].command("counted", "none").stderr
 
 
 def test_counts_need_the_permission_for_their_web_acl(one, backend):
