@@ -60,7 +60,7 @@ pub(super) fn warn_of_openings(review: &Review) {
     }
 }
 
-/// What an apply has done.
+/// The result of an apply.
 pub(super) struct Outcome {
     pub(super) name: String,
     pub(super) review: Review,

@@ -96,7 +96,7 @@ pub struct Applied {
     pub deployment_id: String,
     /// Whether that deployment serves all requests.
     pub is_live: bool,
-    /// What the cluster still waits for, if anything.
+    /// The pending step, such as a certificate or a rollout.
     pub awaits: Option<String>,
     /// Why the cluster has failed to complete the apply, if it has.
     pub problem: Option<String>,

@@ -33,7 +33,7 @@ pub struct ServiceCall<'a> {
     pub control: &'a Control,
     /// The call.
     pub call: &'a Call,
-    /// Who has sent it.
+    /// The caller.
     pub caller: &'a Caller,
     /// The service's name.
     pub name: &'a str,
@@ -68,8 +68,10 @@ impl ServiceCall<'_> {
         let attempt = async || {
             let staged = Staged::new(self.control).await?;
             let found = self.find(&staged, file.stage(), Some(&file.base_name)).await?;
-            if let Some(found) = found.as_ref().filter(|_| commits) {
-                self.authorize_takeover(found, "PATCH")?;
+            match &found {
+                Some(found) if commits => self.authorize_takeover(found, "PATCH")?,
+                Some(found) => self.authorize_reading(found)?,
+                None => {}
             }
             let known = found.as_ref().and_then(|it| it.record.domain.as_ref());
             if let Some(name) =
@@ -185,7 +187,9 @@ impl ServiceCall<'_> {
         let stage = self.call.non_empty("stage");
         let found = self.find(&staged, stage.as_deref().unwrap_or(USUAL_STAGE), None).await?;
         let missing = || Error::not_found(format!("There is no service {:.100}.", self.name));
-        let Found { record, api, stage: own, mut served, takeover } = found.ok_or_else(missing)?;
+        let found = found.ok_or_else(missing)?;
+        self.authorize_reading(&found)?;
+        let Found { record, api, stage: own, mut served, takeover } = found;
         if self.call.parameter("format").as_deref() != Some("file") {
             return Ok(Answer::json(
                 200,
@@ -198,7 +202,6 @@ impl ServiceCall<'_> {
             )));
         }
         if takeover.is_some() {
-            readers::authorize(self.control, self.caller, &api.id)?;
             let validates =
                 served.routes.values().flat_map(|it| &it.documentation).any(|it| it.is_validated);
             match served.has_all_paths() && !validates {
@@ -300,7 +303,14 @@ impl ServiceCall<'_> {
         }
     }
 
-    /// A permission for a service's name must not reach an API that somebody else has given that name.
+    /// A preview or an export of an API that is not a service yet shows that API's settings.
+    fn authorize_reading(self, Found { api, takeover, .. }: &Found) -> Result<(), Error> {
+        takeover
+            .iter()
+            .try_for_each(|_| readers::authorize(self.control, self.caller, &api.id).map(drop))
+    }
+
+    /// A permission for a service name does not cover an existing API with the same name.
     fn authorize_takeover(
         self,
         Found { api, takeover, .. }: &Found,

@@ -32,6 +32,11 @@ pub enum Error {
     /// A rollback may let more callers in, and nobody has confirmed that.
     #[error("{}", refusal("rollback", .0))]
     Opens(Vec<Opening>),
+    /// Only an apply or a confirmed rollback may open a service.
+    #[error(
+        "the deployment may let more callers in; apply its file, or run `turnpike rollback` with --allow-unprotected"
+    )]
+    OpensService,
     /// The stage has a canary of another deployment.
     #[error("the stage already has a canary (deployment {0}); promote or remove it first")]
     OtherCanary(DeploymentId),

@@ -43,6 +43,9 @@ impl Rollouts {
             if !self.catalog().read(|documents| found.has(documents, api, &deployment)) {
                 return Err(Error::NoDeployment(deployment));
             }
+            if found.is_of_service() && !self.openings(api, stage, &deployment)?.is_empty() {
+                return Err(Error::OpensService);
+            }
             if plan.mirror.is_some() && is_websocket(self.catalog(), api)? {
                 return Err(Error::MirrorOfWebSocket);
             }

@@ -119,9 +119,11 @@ pub(super) fn refused(error: turnpike_rollouts::Error) -> Error {
     use turnpike_rollouts::Error as Refused;
     match error {
         Refused::NoStage | Refused::NoDeployment(_) => Error::not_found(error.to_string()),
-        Refused::UnderWay | Refused::OtherCanary(_) | Refused::NoneUnderWay | Refused::Opens(_) => {
-            Error::conflict(error.to_string())
-        }
+        Refused::UnderWay
+        | Refused::OtherCanary(_)
+        | Refused::NoneUnderWay
+        | Refused::Opens(_)
+        | Refused::OpensService => Error::conflict(error.to_string()),
         Refused::Catalog(error) => error.into(),
         Refused::Missing(_)
         | Refused::MirrorOfWebSocket

@@ -76,6 +76,7 @@ def test_a_takeover_needs_the_right_to_change_the_api_and_drops_no_guard_unasked
     assert "--allow-unprotected" in file.run("apply", "--yes", status=1).stderr
     with user(one.client("iam"), file.name, statement(["turnpike:*"])) as key:
         file.write(auth="key")
+        assert "apigateway:GET" in file.run("diff", status=1, **as_user(key)).stderr
         assert "apigateway:PATCH" in file.run("apply", "--yes", status=1, **as_user(key)).stderr
     assert file.apply().call().status == 401
 

@@ -34,6 +34,15 @@ def test_added_protection_applies_to_both_sides_and_outlasts_a_failed_rollout(fi
     assert file.call("/admin", headers=file.key("default")).status == 200
 
 
+def test_a_canary_of_an_earlier_deployment_cannot_open_a_service(file):
+    opened = file.apply().applied["deploymentId"]
+    keyed = file.write(auth="key").apply().applied["deploymentId"]
+    file.write(cache="1s").apply()
+    refused = file.command("canary", "start", f"--deployment={opened}", status=1)
+    assert "may let more callers in" in refused.stderr
+    file.command("canary", "start", f"--deployment={keyed}")
+
+
 def test_the_rejections_of_added_protection_do_not_fail_a_rollout(file):
     file.write(rollout=QUICK).apply()
     key = file.write(auth="key", headers={"response": {"x-version": "2"}}).apply().key("default")

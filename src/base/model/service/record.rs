@@ -1,4 +1,4 @@
-//! What the cluster knows about a service besides its deployments. A rollback changes none of it.
+//! The state of a service outside its deployments. A rollback does not change it.
 
 use std::collections::{BTreeMap, BTreeSet};
 

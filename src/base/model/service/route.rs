@@ -49,7 +49,7 @@ pub struct RouteDocumentation {
     pub models: Option<Strings>,
 }
 
-/// What the callers of a route need.
+/// The authentication that a route requires.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RouteAuth {

@@ -25,7 +25,7 @@ use turnpike_model::service::Firewall;
 /// A compiled stage, the size of its snapshots in bytes, and the pools of its service.
 type Compiled = (CompiledStage, usize, Vec<PoolClaim>);
 
-/// What the stages of a node share.
+/// The components that all stages of a node share.
 #[derive(Clone, Default)]
 pub struct StageParts {
     /// Creates token buckets. The supervisor keeps its settings up to date.

@@ -108,7 +108,7 @@ pub(crate) fn read(
 pub struct DocumentedService {
     /// The operations, by the keys of their routes.
     pub routes: BTreeMap<String, RouteDocumentation>,
-    /// The models and the texts.
+    /// The models, and the API's description and version.
     pub document: ServiceDocument,
     /// The details for the API reference, unless they are too large.
     pub annotations: Option<Annotations>,
