@@ -2,7 +2,7 @@
 //!
 //! An apply makes all of its changes on a fork of the catalog, with AWS's operations where those exist.
 //! It then compares the fork with the cluster, and commits the changes as one transaction. A diff is the
-//! same without the commit. What has to wait for a rollout or an authority is left to [`complete`].
+//! same without the commit. [`completion`] has the steps that wait for a rollout or an authority.
 
 mod operations;
 
