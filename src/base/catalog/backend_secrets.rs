@@ -35,7 +35,8 @@ impl Catalog {
             if own.is_none_or(|it| it == stage.as_str()) {
                 let origins = origin.map(|it| [it.to_owned()].into());
                 // A value that was read from a file often ends with a line break.
-                all.push(BackendSecret { origins, header: None, value: value.trim().to_owned() });
+                let value = value.trim().to_owned();
+                all.push(BackendSecret { origins, header: None, owner: String::new(), value });
                 if origin.is_none() {
                     break;
                 }

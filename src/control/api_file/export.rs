@@ -98,7 +98,8 @@ fn entries(
         }
         if let Some(header) = own_credential(service, route, usual) {
             let count = variables.len();
-            let number = *variables.entry(service.origins_of(&route.backend)).or_insert(count + 2);
+            let secret = (&route.credential_owner, service.origins_of(&route.backend));
+            let number = *variables.entry(secret).or_insert(count + 2);
             own.insert("backend".to_owned(), values["backend"].clone());
             own.extend([credential(&format!("_{number}")), (CREDENTIAL.to_owned(), json!(header))]);
         }
@@ -132,7 +133,8 @@ fn own_credential<'a>(
     usual: Option<&ServiceRoute>,
 ) -> Option<&'a String> {
     let is_usual = usual.is_some_and(|it| {
-        it.credential_header == route.credential_header
+        (&it.credential_header, &it.credential_owner)
+            == (&route.credential_header, &route.credential_owner)
             && service.origins_of(&route.backend).is_subset(&service.origins_of(&it.backend))
     });
     route.credential_header.as_ref().filter(|_| !is_usual)

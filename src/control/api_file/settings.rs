@@ -105,7 +105,6 @@ sections! {
     }
 
     /// Where a secret is. Exactly one member is set.
-    #[derive(PartialEq)]
     pub struct Source {
         /// The variable of the environment that has the value.
         pub env: Option<String>,

@@ -100,6 +100,7 @@ pub(crate) fn of_route(service: &Service, route: &ServiceRoute) -> SettingValues
         rate: own_rate,
         documentation,
         has_trailing_slash: _,
+        credential_owner: _,
     } = route;
     let [rate, burst] = rate(own_rate.as_ref().map(|it| it.limit));
     let mut all = present([

@@ -69,6 +69,11 @@ pub struct CredentialUse<'a> {
 }
 
 impl CredentialUse<'_> {
+    /// The owner under which its value is stored.
+    pub fn owner(&self) -> String {
+        crate::pattern::parse(self.route).map(|it| it.shape()).unwrap_or_default()
+    }
+
     /// The keys that lead to the setting.
     pub fn keys(&self) -> Vec<&str> {
         let start = if self.route.is_empty() { &[][..] } else { &["routes", self.route] };
@@ -119,8 +124,7 @@ impl WantedApi {
         let plans = plans(&file, service.routes.values().any(|route| route.auth.needs_key))?;
         let mut warnings = warnings::all(&file, (&document, &documented), &service, &layers);
         warnings.extend(costs.warnings(&plans));
-        let (credential_origins, stage) =
-            (credential_origins(&file, &all)?, options::of_stage(&file)?);
+        let (credential_origins, stage) = (credential_origins(&all), options::of_stage(&file)?);
         let ApiDocument { stored, annotations, repairs, .. } = document;
         service.document = stored;
         Ok(Self { file, service, annotations, stage, plans, credential_origins, warnings, repairs })
@@ -284,6 +288,8 @@ fn route(
             };
             let credential = layer.credential.or(top.credential.filter(|_| is_theirs()));
             route.credential_header = credential.map(|it| it.header().to_owned());
+            let owner = layer.credential.and(layer.pattern.as_ref());
+            route.credential_owner = owner.map(RoutePattern::shape).unwrap_or_default();
         }
         layer.add_headers(&mut route.request, &mut route.response);
         if let Some((own, pattern)) = layer.settings.zip(layer.pattern.as_ref()) {
@@ -321,24 +327,11 @@ fn checked_auth(
     Err(file.error(&["routes", layer.key], problem))
 }
 
-/// A credential is stored for its servers, so they cannot have two in one header.
-fn credential_origins(
-    file: &Environment,
-    layers: &[RouteLayer<'_>],
-) -> Result<BTreeMap<String, BTreeSet<String>>, FileError> {
-    let (mut all, mut sources) = (BTreeMap::new(), BTreeMap::new());
-    for layer in layers {
-        let Some((credential, backend)) = layer.credential.zip(layer.destination.as_ref()) else {
-            continue;
-        };
-        let known = sources.insert((backend.origins(), credential.header()), credential.source());
-        if known.is_some_and(|it| it != credential.source()) {
-            let problem = "this backend already gets another credential in this header";
-            return Err(file.error(&["routes", layer.key, "backend-credential"], problem));
-        }
-        all.insert(layer.key.to_owned(), backend.origins());
-    }
-    Ok(all)
+fn credential_origins(layers: &[RouteLayer<'_>]) -> BTreeMap<String, BTreeSet<String>> {
+    let with_credential = layers.iter().filter(|layer| layer.credential.is_some());
+    with_credential
+        .filter_map(|it| Some((it.key.to_owned(), it.destination.as_ref()?.origins())))
+        .collect()
 }
 
 fn plans(file: &Environment, has_keys: bool) -> Result<BTreeMap<String, PlanLimits>, FileError> {

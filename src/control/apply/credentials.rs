@@ -22,8 +22,13 @@ pub(crate) fn read(staged: &Staged<'_>, found: &Found) -> Result<BackendSecrets,
         routes.filter_map(|it| Some((it.credential_header.clone()?, &it.backend))).collect();
     let bound = used.into_iter().filter_map(|(header, url)| {
         let origins = found.served.origins_of(url);
-        let value = stored.find(&origins, &header)?.value.clone();
-        Some(BackendSecret { origins: Some(origins), header: Some(header), value })
+        let value = stored.find("", origins.first()?, &header)?.to_owned();
+        Some(BackendSecret {
+            origins: Some(origins),
+            header: Some(header),
+            owner: String::new(),
+            value,
+        })
     });
     Ok(BackendSecrets(bound.collect()))
 }
@@ -42,37 +47,25 @@ pub(crate) async fn write(
         else {
             continue;
         };
-        let known = origins
-            .iter()
-            .filter_map(|it| before.find(&[it.clone()].into(), credential.header))
-            .next();
-        let known = before.find(origins, credential.header).or(known);
-        if known.is_none_or(|it| it.value != *value) {
-            let [old, new] =
-                [known.map(|_| "****"), Some(known.map_or("****", |_| "another value"))];
-            differences.push(SettingDifference::new(
-                credential.keys().join("."),
-                old.map(Into::into),
-                new.map(Into::into),
-            ));
-        }
-        all.push(BackendSecret {
-            origins: Some(origins.clone()),
-            header: Some(credential.header.to_owned()),
-            value: value.clone(),
-        });
+        let owner = credential.owner();
+        let mut known = origins.iter().filter_map(|it| before.find(&owner, it, credential.header));
+        let change = match known.clone().next() {
+            None => Some((None, "****")),
+            Some(_) => {
+                known.any(|it| it != value).then(|| (Some("****".to_owned()), "another value"))
+            }
+        };
+        differences.extend(change.map(|(old, new)| {
+            SettingDifference::new(credential.keys().join("."), old, Some(new.to_owned()))
+        }));
+        let (origins, header) = (Some(origins.clone()), Some(credential.header.to_owned()));
+        all.push(BackendSecret { origins, header, owner, value: value.clone() });
     }
-    // A route's own credential precedes one for a pool that includes its servers.
-    all.sort_by_key(|it| it.origins.as_ref().map(BTreeSet::len));
-    let (new, used) = (BackendSecrets(all), Vec::from_iter(record.backends.values()));
-    let is_needed = |it: &&BackendSecret| {
-        it.origins.as_ref().zip(it.header.as_ref()).is_some_and(|(origins, header)| {
-            new.find(origins, header).is_none()
-                && used.iter().any(|backends| !origins.is_disjoint(backends))
-        })
-    };
-    let after =
-        BackendSecrets(new.0.iter().chain(before.0.iter().filter(is_needed)).cloned().collect());
+    let mut after = BackendSecrets(all);
+    after.keep(before, |owner, origin| {
+        let recipient = ServiceRecord::recipient(owner, origin);
+        record.backends.values().any(|it| it.contains(&recipient))
+    });
     let (catalog, key) = (&staged.control.catalog, keys::service_credentials(&record.api));
     if after != catalog.backend_secrets(&record.api, &record.stage)? {
         staged

@@ -87,7 +87,7 @@ impl<'a> Deployer<'a> {
         staged: &'a Staged<'a>,
         wanted: &'a WantedApi,
         found: &Found,
-        by: &'a str,
+        (by, file_name): (&'a str, &str),
     ) -> Result<Self, Error> {
         let mut drained = BTreeSet::new();
         for pool in found.served.pools.values() {
@@ -100,7 +100,7 @@ impl<'a> Deployer<'a> {
         let (file, Found { api, stage, .. }) = (&wanted.file, found);
         let (name, document) = (file.name(), wanted.service.document.as_ref());
         let api = Api {
-            file: api.file.clone().or(Some(String::new())),
+            file: Some(file_name.to_owned()),
             description: document.and_then(|it| it.description.clone()),
             version: document.and_then(|it| it.version.clone()),
             tags: labels(&api.tags),
@@ -135,6 +135,23 @@ impl<'a> Deployer<'a> {
         Ok(Self { staged, wanted, by, api, stage, drained })
     }
 
+    /// Stores the service that an API is before its takeover, so that a rollback can return to it.
+    pub(crate) async fn keep(
+        &mut self,
+        record: &mut ServiceRecord,
+        served: &Service,
+    ) -> Result<(), Error> {
+        let id = self.store(record, served, Some("the API before its takeover")).await?;
+        self.serve(id);
+        Ok(())
+    }
+
+    fn serve(&mut self, id: DeploymentId) {
+        let (before, now) =
+            (self.stage.deployment.replace(id), self.staged.control.clock.seconds());
+        self.stage.history.add(before.as_ref(), self.stage.deployment.as_ref(), now, self.by);
+    }
+
     /// Makes the stage serve the file's service, beside `base` if that is given. Returns the end of a
     /// rollout that the file does not want, if there is one.
     pub(crate) async fn deploy(
@@ -153,36 +170,33 @@ impl<'a> Deployer<'a> {
         self.stage.canary = None;
         let own = base.unwrap_or(service);
         if own != served || self.stage.deployment.is_none() {
-            let id = self.store(record, own, base.is_some()).await?;
-            let (before, now) =
-                (self.stage.deployment.replace(id), self.staged.control.clock.seconds());
-            self.stage.history.add(before.as_ref(), self.stage.deployment.as_ref(), now, self.by);
+            let earlier = base.map(|_| "the previous service, with added protection");
+            let id = self.store(record, own, earlier).await?;
+            self.serve(id);
         }
         if base.is_some() {
-            self.stage.canary = Some(Canary::waiting(self.store(record, service, false).await?));
+            self.stage.canary = Some(Canary::waiting(self.store(record, service, None).await?));
         }
         Ok(running.map(|id| {
             SettingDifference::new("rollout in progress", Some(format!("deployment {id}")), None)
         }))
     }
 
-    /// Stores a deployment with its pools. The base of a rollout has the served one's annotations.
+    /// Stores a deployment with its pools. One that stands for an `earlier` service has that
+    /// description, and the served one's annotations.
     async fn store(
         &self,
         record: &mut ServiceRecord,
         service: &Service,
-        is_base: bool,
+        earlier: Option<&str>,
     ) -> Result<DeploymentId, Error> {
         let (staged, api, id) = (self.staged, &record.api, DeploymentId::random());
-        let description = if is_base {
-            "turnpike apply: the previous service, with added protection"
-        } else {
-            "turnpike apply"
-        };
+        let description =
+            earlier.map_or("turnpike apply".to_owned(), |it| format!("turnpike apply: {it}"));
         let created = staged.control.clock.seconds();
         let deployment = Deployment {
             id: id.clone(),
-            description: Some(description.into()),
+            description: Some(description),
             created,
             auto_deployed: false,
         };
@@ -190,28 +204,28 @@ impl<'a> Deployer<'a> {
         let annotations = keys::api_deployed_annotations(api, &id);
         let edit = Edit::new().create(&keys::api_deployment(api, &id), &deployment);
         let edit = edit.create(&keys::service_deployment(api, &id), &content);
-        let edit =
-            match (self.stage.deployment.as_ref().filter(|_| is_base), &self.wanted.annotations) {
-                (Some(served), _) => {
-                    let from = keys::api_deployed_annotations(api, served);
-                    staged
-                        .control
-                        .catalog
-                        .read(|documents| edit.copy(documents, &from, &annotations))
-                }
-                (None, Some(read)) => {
-                    edit.put(&annotations, &bound(read.clone(), &service.view(self.api.clone())))
-                }
-                (None, None) => edit,
-            };
+        let edit = match (earlier, &self.stage.deployment, &self.wanted.annotations) {
+            (Some(_), Some(served), _) => {
+                let from = keys::api_deployed_annotations(api, served);
+                staged.control.catalog.read(|documents| edit.copy(documents, &from, &annotations))
+            }
+            (None, _, Some(read)) => {
+                edit.put(&annotations, &bound(read.clone(), &service.view(self.api.clone())))
+            }
+            (Some(_), None, _) | (None, _, None) => edit,
+        };
         staged.edit(edit).await?;
         for pool in service.pools.values() {
             self.store_pool(pool).await?;
         }
         let secured = service.routes.values().filter(|it| it.credential_header.is_some());
-        let secured: BTreeSet<_> = secured.map(|it| &it.backend).collect();
-        let origins = secured.into_iter().flat_map(|url| service.origins_of(url));
-        record.backends.insert(id.clone(), origins.chain(service.pools.keys().cloned()).collect());
+        let secured: BTreeSet<_> = secured.map(|it| (&it.credential_owner, &it.backend)).collect();
+        let recipients = secured.into_iter().flat_map(|(owner, url)| {
+            service.origins_of(url).into_iter().map(|it| ServiceRecord::recipient(owner, &it))
+        });
+        record
+            .backends
+            .insert(id.clone(), recipients.chain(service.pools.keys().cloned()).collect());
         Ok(id)
     }
 

@@ -2,17 +2,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use serde_json::Value;
+
 use crate::staged::Staged;
 use turnpike_api_file::DEFAULT_PLAN;
+use turnpike_apigateway::describe_stage;
 use turnpike_catalog::migrations::FileStack;
 use turnpike_catalog::{Edit, keys};
 use turnpike_control::system_tags;
-use turnpike_control::wire::Error;
+use turnpike_control::wire::{Call, Error};
 use turnpike_import::PLAN_TAG;
 use turnpike_model::http::{Api, Stage};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
 use turnpike_model::rest::UsagePlan;
-use turnpike_model::service::{AdoptedService, Service, ServiceRecord};
+use turnpike_model::service::{AdoptedService, Service, ServiceDocument, ServiceRecord};
 
 /// An API as it is before an operation.
 pub(crate) struct Found {
@@ -110,6 +113,20 @@ impl Found {
                 ServiceRecord { plans, ..ServiceRecord::new(api.id.clone(), stage.name.clone()) }
             }
         };
+        let validates =
+            served.routes.values().flat_map(|it| &it.documentation).any(|it| it.is_validated);
+        if served.has_all_paths() && !validates {
+            served.routes.values_mut().for_each(|it| it.documentation = None);
+        } else {
+            let described =
+                describe_stage(&staged.control, &Call::default(), &api.id, &stage.name)?;
+            served.document = Some(ServiceDocument {
+                text: with_slashes(described, &served).to_string(),
+                description: snapshot.api.description,
+                version: snapshot.api.version,
+                models: snapshot.models,
+            });
+        }
         let other_stages = stages.into_iter().map(|it| it.name).collect();
         Ok(Self {
             record,
@@ -119,6 +136,18 @@ impl Found {
             takeover: Some(Takeover { losses, other_stages, stack }),
         })
     }
+}
+
+/// Gives the paths of a document the trailing slashes that an import has kept only in their backends' URLs.
+fn with_slashes(mut document: Value, service: &Service) -> Value {
+    for (pattern, _) in service.routes.iter().filter(|(_, route)| route.has_trailing_slash) {
+        if let Some(item) =
+            document["paths"].as_object_mut().and_then(|it| it.remove(&pattern.backend_path()))
+        {
+            document["paths"][pattern.backend_path() + "/"] = item;
+        }
+    }
+    document
 }
 
 /// The service in one of an API's deployments.

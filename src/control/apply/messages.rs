@@ -76,6 +76,9 @@ pub struct Review {
     pub token: String,
     /// The service after the apply. `None` if the apply was refused or needs a confirmation.
     pub applied: Option<Applied>,
+    /// Whether an apply has anything to commit.
+    #[serde(skip)]
+    pub(crate) has_writes: bool,
 }
 
 /// The state of a service.

@@ -11,7 +11,7 @@ use crate::review::{self, Attempt};
 use crate::staged::Staged;
 use crate::{deployment, domain, plans, portal};
 use turnpike_api_file::{ApiFile, WantedApi, write_file};
-use turnpike_apigateway::{describe_stage, readers};
+use turnpike_apigateway::readers;
 use turnpike_catalog::{Edit, Feature, keys};
 use turnpike_control::access::Need;
 use turnpike_control::wire::{Answer, Call, Error, Input};
@@ -19,7 +19,7 @@ use turnpike_control::{Control, retry_on_conflict};
 use turnpike_iam::Caller;
 use turnpike_model::arn;
 use turnpike_model::rest::Strings;
-use turnpike_model::service::{Service, ServiceDocument};
+use turnpike_model::service::Service;
 
 /// Maximum length of the name of a file in messages.
 const MAX_FILE_NAME: usize = 200;
@@ -88,7 +88,7 @@ impl ServiceCall<'_> {
                 && review.refusal.is_none()
                 && (is_confirmed || review.differences.is_empty())
             {
-                if !review.differences.is_empty() {
+                if review.has_writes {
                     staged.commit().await?;
                 }
                 review.applied = Some(Default::default());
@@ -189,7 +189,7 @@ impl ServiceCall<'_> {
         let missing = || Error::not_found(format!("There is no service {:.100}.", self.name));
         let found = found.ok_or_else(missing)?;
         self.authorize_reading(&found)?;
-        let Found { record, api, stage: own, mut served, takeover } = found;
+        let Found { record, stage: own, served, takeover, .. } = found;
         if self.call.parameter("format").as_deref() != Some("file") {
             return Ok(Answer::json(
                 200,
@@ -200,18 +200,6 @@ impl ServiceCall<'_> {
                 "The API {} has no stage {stage:.128}.",
                 self.name
             )));
-        }
-        if takeover.is_some() {
-            let validates =
-                served.routes.values().flat_map(|it| &it.documentation).any(|it| it.is_validated);
-            match served.has_all_paths() && !validates {
-                true => served.routes.values_mut().for_each(|it| it.documentation = None),
-                false => {
-                    let described = describe_stage(self.control, self.call, &api.id, &own.name)?;
-                    let text = with_slashes(described, &served).to_string();
-                    served.document = Some(ServiceDocument { text, ..ServiceDocument::default() });
-                }
-            }
         }
         let mut others = review::settings(&staged, &record, &own)?;
         others.extend(
@@ -339,16 +327,4 @@ impl ServiceCall<'_> {
         lacking
             .map_err(|it| Error::told(409, MISSING_FEATURE, format!("{it} Nothing was changed.")))
     }
-}
-
-/// Gives the paths of a document the trailing slashes that an import has kept only in their backends' URLs.
-fn with_slashes(mut document: Value, service: &Service) -> Value {
-    for (pattern, _) in service.routes.iter().filter(|(_, route)| route.has_trailing_slash) {
-        if let Some(item) =
-            document["paths"].as_object_mut().and_then(|it| it.remove(&pattern.backend_path()))
-        {
-            document["paths"][pattern.backend_path() + "/"] = item;
-        }
-    }
-    document
 }

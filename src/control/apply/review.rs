@@ -18,7 +18,7 @@ use turnpike_model::access::refusal;
 use turnpike_model::http::{Api, FileOwner, Stage};
 use turnpike_model::json::{items, text};
 use turnpike_model::rest::{STICKY_TAG, Strings};
-use turnpike_model::service::{Service, ServiceRecord};
+use turnpike_model::service::ServiceRecord;
 
 /// The period in which requests count as recent, in seconds.
 const RECENT: i64 = 24 * 3600;
@@ -84,14 +84,18 @@ impl Attempt<'_> {
         review.refusal = review.refusal.take().or_else(|| self.refusal(&omissions, &with_keys));
         self.add_notes(&record, &mut review)?;
         count_requests(staged, &found.record, &mut review.differences).await;
-        if !review.differences.is_empty() {
+        // `turnpike migrate` copies no locks, because they would reject its next run.
+        let is_locked =
+            |key: &String| staged.control.catalog.read(|it| it.exists(&keys::file_owner(key)));
+        review.has_writes = !review.differences.is_empty() || !owned.iter().all(is_locked);
+        if review.has_writes {
             self.lock(record, owned).await?;
         }
         Ok(review)
     }
 
     fn prepare_takeover(&self, found: &mut Found) -> Result<(), Error> {
-        let (file, wanted) = (&self.wanted.file, &self.wanted.service);
+        let file = &self.wanted.file;
         let Some(takeover) = &found.takeover else { return Ok(()) };
         if let Some(stage) = takeover.other_stages.first() {
             return Err(Error::conflict(format!(
@@ -104,14 +108,25 @@ impl Attempt<'_> {
         if takeover.stack.is_none() && !file.names_plan(DEFAULT_PLAN) {
             found.record.plans.clear();
         }
-        // The API has no document to compare.
-        found.served.document.clone_from(&wanted.document);
-        found.served.issuer_keys.extend(wanted.issuer_keys.clone());
-        for (pattern, route) in &mut found.served.routes {
+        found.served.issuer_keys.extend(self.wanted.service.issuer_keys.clone());
+        Ok(())
+    }
+
+    fn compare(&self, found: Option<&Found>, rolls_out: bool) -> ServiceChange {
+        let Some(Found { served, takeover: Some(_), .. }) = found else {
+            return ServiceChange::new(self.wanted, found.map(|it| &it.served), rolls_out);
+        };
+        // An API's document is only derived from its routes, so it never equals the file's.
+        let (wanted, mut compared) = (&self.wanted.service, served.clone());
+        compared.document.clone_from(&wanted.document);
+        for (pattern, route) in &mut compared.routes {
             route.documentation =
                 wanted.routes.get(pattern).and_then(|it| it.documentation.clone());
         }
-        Ok(())
+        let change = ServiceChange::new(self.wanted, Some(&compared), rolls_out);
+        let base_of_rollout =
+            change.base_of_rollout.map(|it| served.restricted_by(wanted, false).unwrap_or(it));
+        ServiceChange { base_of_rollout, ..change }
     }
 
     /// Returns the openings that the file does not state.
@@ -125,16 +140,17 @@ impl Attempt<'_> {
         let losses = Vec::from_iter(found.takeover.iter().flat_map(|it| &it.losses));
         // A service that lacks some of the API's settings cannot stand for it in a rollout.
         let rolls_out = wanted.stage.rollout.is_some() && losses.is_empty();
-        let served: Option<&Service> = review.api.as_ref().map(|_| &found.served);
         let ServiceChange { mut differences, mut omissions, base_of_rollout, refusal } =
-            ServiceChange::new(wanted, served, rolls_out);
+            self.compare(review.api.as_ref().map(|_| found), rolls_out);
         review.is_gradual = base_of_rollout.is_some();
         let is_renamed = record.stage.as_str() != wanted.file.stage();
         review.refusal = refusal.or((is_renamed && review.is_gradual).then(|| {
             "a new stage has no rollout; change the stage and the routes or backends in separate applies".to_owned()
         }));
-        let (secrets, mut deployer) =
-            (credentials::read(staged, found)?, Deployer::new(staged, wanted, found, by)?);
+        let (secrets, mut deployer) = (
+            credentials::read(staged, found)?,
+            Deployer::new(staged, wanted, found, (by, &request.file_name))?,
+        );
         if let Some(takeover) = &found.takeover {
             deployment::clear(staged, &record.api, takeover).await?;
             let source = if takeover.stack.is_some() { "a stack" } else { "AWS's calls" };
@@ -143,6 +159,11 @@ impl Attempt<'_> {
                 Some(source.to_owned()),
                 Some("this file".to_owned()),
             ));
+            if losses.is_empty() {
+                deployer.keep(record, &found.served).await?;
+            } else {
+                review.notes.push("no rollback can restore the API as it is now".to_owned());
+            }
         }
         for loss in losses {
             omissions.push(format!("remove {loss}, for which a file has no words"));

@@ -58,6 +58,13 @@ def test_an_exported_import_is_taken_over_without_a_failed_request(file, one, ba
     assert exported(file) and file.settings == before
 
 
+def test_a_rollback_restores_the_api_as_it_was_before_its_takeover(file, backend):
+    imported(file, backend)
+    assert file.write(backend="http://127.0.0.1:1").apply().call().status == 503
+    file.command("rollback")
+    assert file.call().status == 200 and "backend" in file.differences()
+
+
 def test_an_imported_document_keeps_its_trailing_slashes(file, backend):
     paths = {"/dir/": {"get": {}}, "/dir/{name}/": {"get": {}}, "/plain": {"get": {}}}
     document = {"openapi": "3.0.3", "info": {"title": file.name, "version": "1"}, "paths": paths}
@@ -66,6 +73,18 @@ def test_an_imported_document_keeps_its_trailing_slashes(file, backend):
     statuses = lambda: [file.call(it).status for it in ("/dir/", "/dir/a/", "/plain", "/other")]
     before = statuses()
     assert exported(file) and file.apply() and statuses() == before == [200, 200, 200, 404]
+
+
+def test_the_rollback_of_a_takeover_restores_the_document(file, backend):
+    def document(path):
+        info = {"title": file.name, "version": "1"}
+        return json.dumps({"openapi": "3.0.3", "info": info, "paths": {path: {"get": {}}}})
+
+    (path := file.path.parent / "openapi.json").write_text(document("/old"))
+    imported(file, backend, path, "--transparent")
+    file.write(backend=f"http://{backend}", openapi=document("/new")).apply().command("rollback")
+    assert [file.call(it).status for it in ("/old", "/new")] == [200, 404]
+    assert exported(file) and list(json.loads(file.settings["openapi"])["paths"]) == ["/old"]
 
 
 def test_a_takeover_needs_the_right_to_change_the_api_and_drops_no_guard_unasked(

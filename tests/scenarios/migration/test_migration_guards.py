@@ -285,6 +285,10 @@ def test_a_service_moves_and_its_file_manages_the_copy(both, backend, tmp_path):
     migrate(source.admin, target, "--api", file.api)
     file.node, api = target, file.api
     assert file.call(headers=key).status == 403 and file.differences() == {}
+    plan = file.apply().applied["plans"]["a"]
+    edit = [{"op": "replace", "path": "/quota/limit", "value": "1"}]
+    with pytest.raises(target.client().exceptions.ClientError, match=r"api\.yaml"):
+        target.client().update_usage_plan(usagePlanId=plan, patchOperations=edit)
     assert file.write(cache="1s").apply().api == api
 
 

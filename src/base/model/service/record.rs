@@ -21,7 +21,8 @@ pub struct ServiceRecord {
     pub domain: Option<ServiceDomain>,
     /// The ID of the portal that shows the service.
     pub portal: Option<String>,
-    /// For each stored deployment, the names of its pools and the origins that get a credential.
+    /// For each stored deployment, the names of its pools and the [recipients](Self::recipient) of its
+    /// credentials.
     pub backends: BTreeMap<DeploymentId, BTreeSet<String>>,
     /// The stage that is renamed. It serves until all nodes have the new one.
     pub former_stage: Option<StageName>,
@@ -48,6 +49,11 @@ impl ServiceRecord {
             former_portals,
             edition,
         }
+    }
+
+    /// The entry of [`backends`](Self::backends) for a server that gets an owner's credential.
+    pub fn recipient(owner: &str, origin: &str) -> String {
+        format!("{origin} {owner}")
     }
 
     /// The names of the pools of all stored deployments, with repetitions.

@@ -23,6 +23,9 @@ pub struct ServiceRoute {
     pub has_trailing_slash: bool,
     /// The header in which the backend gets its credential.
     pub credential_header: Option<String>,
+    /// The [shape](crate::access::RoutePattern::shape) of the entry of `routes` that has the
+    /// credential; empty for the API's credential.
+    pub credential_owner: String,
     /// The changes of the request's headers.
     pub request: HeaderChanges,
     /// The changes of the response's headers.

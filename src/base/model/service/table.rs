@@ -51,6 +51,7 @@ impl Service {
             rate: _,
             // These change how a request is served, but not whose request is.
             backend: _,
+            credential_owner: _,
             has_trailing_slash: _,
             response: _,
             cost: _,

@@ -23,6 +23,14 @@ impl TargetNaming {
         Box::new(Self { adapt: Box::new(adapt), responder: Cell::default() })
     }
 
+    /// Like [`new`](Self::new), but the changes of an `earlier` naming come first.
+    pub fn after(earlier: Option<Box<Self>>, adapt: impl Fn(&mut Call) + 'static) -> Box<Self> {
+        Self::new(move |call| {
+            earlier.iter().for_each(|it| (it.adapt)(call));
+            adapt(call);
+        })
+    }
+
     /// A copy of a call for one target. Of a streamed body, it has only the length.
     #[cold]
     pub(super) fn call_for(&self, target: &Target, call: &Call) -> Box<Call> {

@@ -1,6 +1,7 @@
 //! Forwards a request unchanged, except for the headers that docs/services.md#headers lists.
 
 use std::rc::Rc;
+use std::sync::Arc;
 
 use bytes::Bytes;
 
@@ -9,7 +10,8 @@ use crate::execute::headers::{is_of_hop, is_replaced, source_ip, write_forwarded
 use crate::execute::state::{ApiKind, Context, NamedStage, Outcome, PublicAddress};
 use crate::message::{Head, Refusal, Request};
 use crate::stage::BackendCredential;
-use turnpike_http::client::backend::{Call, Exchange};
+use turnpike_http::client::Origin;
+use turnpike_http::client::backend::{Call, Exchange, TargetNaming};
 use turnpike_http::{Body, FieldValue, Headers, Known, Name};
 use turnpike_mapping::path::normalized_within_segments;
 use turnpike_model::transparent::BackendHost;
@@ -132,7 +134,7 @@ pub(in crate::execute) fn begin_exchange(
     };
     exchange.is_live = !exchange.is_buffered;
     // The extension records the target that responds, whose address a `Location` may name.
-    exchange.extension.get_or_insert_default();
+    let extension = exchange.extension.get_or_insert_default();
     let credential = method.integration.forwarding().and_then(|it| it.credential.as_ref());
     let Some((header, credential)) = credential else { return Ok(()) };
     call.headers.retain(|name| !name.resembles(header));
@@ -140,6 +142,18 @@ pub(in crate::execute) fn begin_exchange(
         // Anyone can send a preflight request.
         _ if call.method == "OPTIONS" && context.is_unchecked() => return Ok(()),
         BackendCredential::Withheld => return Ok(()),
+        BackendCredential::ByTarget(values) => {
+            let (header, values) = (header.clone(), Arc::clone(values));
+            extension.naming = Some(TargetNaming::after(extension.naming.take(), move |call| {
+                let Origin { host, port, .. } = &*call.origin;
+                if let Some((_, value)) =
+                    values.iter().find(|(it, _)| it.host == *host && it.port == *port)
+                {
+                    call.headers.append_text(Name::parsed(header.as_bytes()), value);
+                }
+            }));
+            return Ok(());
+        }
         BackendCredential::Missing => None,
         BackendCredential::Value(value) => FieldValue::new(value),
     };

@@ -84,6 +84,8 @@ pub struct Forwarding {
 /// The value of the header for a backend's credential.
 pub(crate) enum BackendCredential {
     Value(String),
+    /// The values of a pool's targets, which differ after a rollback if some were rotated.
+    ByTarget(Arc<[(Origin, String)]>),
     /// None, because the API's credentials are for other backends.
     Withheld,
     /// It should have a value, so requests fail.

@@ -27,20 +27,35 @@ impl Credentials<'_> {
         route: RouteKey<'_>,
         settings: &Transparency,
     ) -> Option<(String, BackendCredential)> {
-        let (header, origins) = match self.service {
+        let (header, owner, origins) = match self.service {
             Some(service) => {
                 let (verb, path) = route.as_method();
                 let own = service.routes.get(&RoutePattern { verb, path: path.to_owned() })?;
-                (own.credential_header.clone()?, service.origins_of(&own.backend))
+                (
+                    own.credential_header.clone()?,
+                    own.credential_owner.as_str(),
+                    service.origins_of(&own.backend),
+                )
             }
             None => {
                 let is_constant = matches!(http.host, Host::Constant { .. });
                 let origin = if is_constant { origin_of(http.uri.constant_start()) } else { "" };
-                (settings.credential_header.clone()?, [origin.to_owned()].into())
+                (settings.credential_header.clone()?, "", [origin.to_owned()].into())
             }
         };
-        let credential = match self.secrets.find(&origins, &header) {
-            Some(secret) => BackendCredential::Value(secret.value.clone()),
+        let values = origins.iter().map(|it| self.secrets.find(owner, it, &header));
+        let credential = match values.collect::<Option<Vec<_>>>() {
+            Some(values) => match &values[..] {
+                [first, rest @ ..] if rest.iter().all(|it| it == first) => {
+                    BackendCredential::Value((*first).to_owned())
+                }
+                _ => {
+                    let targets = origins.iter().zip(values);
+                    let targets = targets
+                        .filter_map(|(it, value)| Some((Origin::parse(it)?.0, value.to_owned())));
+                    BackendCredential::ByTarget(targets.collect())
+                }
+            },
             None if self.service.is_some() || self.secrets.0.is_empty() => {
                 BackendCredential::Missing
             }
