@@ -32,11 +32,11 @@ pub enum Error {
     /// A rollback may let more callers in, and nobody has confirmed that.
     #[error("{}", refusal("rollback", .0))]
     Opens(Vec<Opening>),
-    /// Only an apply or a confirmed rollback may open a service.
+    /// A canary of a service would open it, or would lose its added protection if it failed.
     #[error(
-        "the deployment may let more callers in; apply its file, or run `turnpike rollback` with --allow-unprotected"
+        "the deployment admits other callers than the served one; apply its file, or run `turnpike rollback`"
     )]
-    OpensService,
+    OtherProtection,
     /// The stage has a canary of another deployment.
     #[error("the stage already has a canary (deployment {0}); promote or remove it first")]
     OtherCanary(DeploymentId),

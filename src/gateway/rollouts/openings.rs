@@ -84,6 +84,14 @@ impl<'a> ServedAccess<'a> {
         self.table(to)?.map_or(Ok(Vec::new()), |after| self.openings_of_stage(stage, &after))
     }
 
+    /// Whether either of a deployment and the stage's own admits a caller that the other rejects.
+    pub(crate) fn differs(&self, stage: &Stage, other: &DeploymentId) -> Result<bool, Error> {
+        let own = stage.deployment().map(|id| self.table(id)).transpose()?.flatten();
+        Ok(own.zip(self.table(other)?).is_some_and(|(own, other)| {
+            !own.openings(&other).is_empty() || !other.openings(&own).is_empty()
+        }))
+    }
+
     /// Compares a table with each deployment that gets some of a stage's requests.
     fn openings_of_stage(&self, stage: &Stage, after: &AccessTable) -> Result<Vec<Opening>, Error> {
         let canary = stage.canary().filter(|canary| canary.percent_traffic > 0.0);

@@ -8,6 +8,7 @@ use turnpike_model::rest::Strings;
 use crate::definition::ApiDefinition;
 use crate::difference::{Difference, marked_differences};
 use crate::error::Error;
+use crate::openings::ServedAccess;
 use crate::plan::Plan;
 use crate::rollouts::{Rollouts, Start};
 use crate::stage::Stage;
@@ -43,8 +44,10 @@ impl Rollouts {
             if !self.catalog().read(|documents| found.has(documents, api, &deployment)) {
                 return Err(Error::NoDeployment(deployment));
             }
-            if found.is_of_service() && !self.openings(api, stage, &deployment)?.is_empty() {
-                return Err(Error::OpensService);
+            if found.is_of_service()
+                && ServedAccess::read(self.catalog(), api)?.differs(found, &deployment)?
+            {
+                return Err(Error::OtherProtection);
             }
             if plan.mirror.is_some() && is_websocket(self.catalog(), api)? {
                 return Err(Error::MirrorOfWebSocket);

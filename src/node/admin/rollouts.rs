@@ -123,7 +123,7 @@ pub(super) fn refused(error: turnpike_rollouts::Error) -> Error {
         | Refused::OtherCanary(_)
         | Refused::NoneUnderWay
         | Refused::Opens(_)
-        | Refused::OpensService => Error::conflict(error.to_string()),
+        | Refused::OtherProtection => Error::conflict(error.to_string()),
         Refused::Catalog(error) => error.into(),
         Refused::Missing(_)
         | Refused::MirrorOfWebSocket

@@ -34,12 +34,14 @@ def test_added_protection_applies_to_both_sides_and_outlasts_a_failed_rollout(fi
     assert file.call("/admin", headers=file.key("default")).status == 200
 
 
-def test_a_canary_of_an_earlier_deployment_cannot_open_a_service(file):
+def test_a_canary_of_an_earlier_deployment_cannot_change_the_protection(file):
     opened = file.apply().applied["deploymentId"]
-    keyed = file.write(auth="key").apply().applied["deploymentId"]
+    stricter = file.write(auth="key", deny=ELSEWHERE).apply().applied["deploymentId"]
+    keyed = file.write(deny="off").apply().applied["deploymentId"]
     file.write(cache="1s").apply()
-    refused = file.command("canary", "start", f"--deployment={opened}", status=1)
-    assert "may let more callers in" in refused.stderr
+    for other in (opened, stricter):
+        refused = file.command("canary", "start", f"--deployment={other}", status=1)
+        assert "admits other callers" in refused.stderr
     file.command("canary", "start", f"--deployment={keyed}")
 
 
@@ -99,6 +101,45 @@ def test_a_rollback_restores_the_service_and_keeps_plans_and_rotations(file, bac
     file.command("rollback", "--allow-unprotected")
     assert {received(file, headers=key) for _ in range(3)} == {("127.0.0.1", "Bearer rotated")}
     assert {"backend", "limits.rate"} <= set(file.differences())
+
+
+def test_a_rollback_to_a_pool_keeps_the_rotation_of_one_target(file, backend):
+    urls = [f"http://{backend}", f"http://{backend.replace('127.0.0.1', 'localhost')}"]
+    file.write(auth="none", backend_credential=CREDENTIAL, backend_host="own")
+    for token, own in (("old", urls), ("new", urls[0])):
+        file.variables = {"TOKEN": token}
+        file.write(backend=own).apply()
+    file.command("rollback")
+    seen = set()
+
+    def has_seen_both():
+        headers = {name.lower(): it for name, it in file.call().json()["headers"].items()}
+        seen.add((f"http://{headers['host'][0]}", *headers["authorization"]))
+        return len(seen) > 1
+
+    eventually(has_seen_both)
+    assert seen == {(urls[0], "Bearer new"), (urls[1], "Bearer old")}
+
+
+@pytest.mark.parametrize("rollout", [HELD, None])
+def test_the_credential_of_a_route_never_replaces_that_of_the_api(file, backend, rollout):
+    file.variables = {"TOKEN": "usual", "ADMIN": "admin"}
+    file.write(auth="none", backend_credential=CREDENTIAL, headers={"request": {"x-origin": "a"}})
+    file.write(rollout=rollout).apply()
+    own = {"backend": f"http://{backend}", "backend-credential": {"env": "ADMIN"}}
+    other = f"http://{backend.replace('127.0.0.1', 'localhost')}"
+    file.write(backend=other, routes={"/admin": own}).apply()
+    eventually(lambda: received(file, "/admin") == ("a", "Bearer admin"))
+    file.command(*["canary"] * bool(rollout), "rollback")
+    assert {received(file, path) for path in ("/", "/admin")} == {("a", "Bearer usual")}
+
+
+def test_status_names_a_rollback_to_keys_without_a_plan(file):
+    file.write(auth="key").apply().write(auth="none").apply().command("rollback")
+    warning = f"({file.api}): the route ANY / requires a key, but no usage plan"
+    eventually(lambda: warning in file.node.command("status").stdout, pause=0.3)
+    file.write(auth="key").apply()
+    eventually(lambda: warning not in file.node.command("status").stdout, pause=0.3)
 
 
 def test_each_side_of_a_rollout_and_each_route_has_only_the_credential_of_its_backend(

@@ -188,9 +188,13 @@ impl<'a> Search<'a> {
                 }
             }
         }
-        // An apply has checked a service's settings.
-        for api in self.list(&keys::apis())?.into_iter().filter(|it| it.file.is_none()) {
+        for api in self.list(&keys::apis())? {
             let resource = Searched::api(&api.name, &api.id);
+            // An apply has checked a service's settings.
+            if api.file.is_some() {
+                self.plans_of_service(&resource, &api.id)?;
+                continue;
+            }
             if api.tags.get("aws:cloudformation:stack-name") == Some(&api.name)
                 && let Ok(Some(_)) = FileStack::read(self.catalog, &api.name)
             {
@@ -213,6 +217,37 @@ impl<'a> Search<'a> {
                     self.costs(&resource, (&api.id, &stage.name), &stage.served())?;
                 }
             }
+        }
+        Ok(())
+    }
+
+    /// A rollback can restore routes that need keys after their last plan is gone.
+    fn plans_of_service(&mut self, resource: &Searched, api: &ApiId) -> Result<(), Error> {
+        let catalog = self.catalog;
+        if catalog.read(|documents| documents.count(&keys::plans_of_api(api)) > 0) {
+            return Ok(());
+        }
+        for id in self.list(&keys::api_stages(api))?.into_iter().filter_map(|it| it.deployment) {
+            let keyed = self.extract(format!("{api}/{id}/keys"), 0, || {
+                let found = catalog.get(&keys::service_deployment(api, &id))?;
+                let mut routes = found.into_iter().flat_map(|it| it.value.service.routes);
+                Ok(routes
+                    .find(|it| it.1.auth.needs_key)
+                    .map(|it| it.0.to_string())
+                    .into_iter()
+                    .collect())
+            })?;
+            self.add(
+                resource,
+                keyed.iter().map(|route| {
+                    let problem =
+                        format!("the route {route} requires a key, but no usage plan admits one");
+                    (
+                        problem,
+                        "apply the file with `auth: key`, or with its earlier plans".to_owned(),
+                    )
+                }),
+            );
         }
         Ok(())
     }
