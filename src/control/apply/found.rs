@@ -12,7 +12,7 @@ use turnpike_catalog::{Edit, keys};
 use turnpike_control::system_tags;
 use turnpike_control::wire::{Call, Error};
 use turnpike_import::PLAN_TAG;
-use turnpike_model::http::{Api, Stage};
+use turnpike_model::http::{Api, Snapshot, Stage};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
 use turnpike_model::rest::UsagePlan;
 use turnpike_model::service::{AdoptedService, Service, ServiceDocument, ServiceRecord};
@@ -113,20 +113,7 @@ impl Found {
                 ServiceRecord { plans, ..ServiceRecord::new(api.id.clone(), stage.name.clone()) }
             }
         };
-        let validates =
-            served.routes.values().flat_map(|it| &it.documentation).any(|it| it.is_validated);
-        if served.has_all_paths() && !validates {
-            served.routes.values_mut().for_each(|it| it.documentation = None);
-        } else {
-            let described =
-                describe_stage(&staged.control, &Call::default(), &api.id, &stage.name)?;
-            served.document = Some(ServiceDocument {
-                text: with_slashes(described, &served).to_string(),
-                description: snapshot.api.description,
-                version: snapshot.api.version,
-                models: snapshot.models,
-            });
-        }
+        add_document(staged, &mut served, snapshot, &stage.name)?;
         let other_stages = stages.into_iter().map(|it| it.name).collect();
         Ok(Self {
             record,
@@ -136,6 +123,29 @@ impl Found {
             takeover: Some(Takeover { losses, other_stages, stack }),
         })
     }
+}
+
+/// Gives an adopted service a document, unless it forwards all paths without validation.
+fn add_document(
+    staged: &Staged<'_>,
+    served: &mut Service,
+    snapshot: Snapshot,
+    stage: &StageName,
+) -> Result<(), Error> {
+    let validates =
+        served.routes.values().flat_map(|it| &it.documentation).any(|it| it.is_validated);
+    if served.has_all_paths() && !validates {
+        served.routes.values_mut().for_each(|it| it.documentation = None);
+    } else {
+        let described = describe_stage(&staged.control, &Call::default(), &snapshot.api.id, stage)?;
+        served.document = Some(ServiceDocument {
+            text: with_slashes(described, served).to_string(),
+            description: snapshot.api.description,
+            version: snapshot.api.version,
+            models: snapshot.models,
+        });
+    }
+    Ok(())
 }
 
 /// Gives the paths of a document the trailing slashes that an import has kept only in their backends' URLs.
