@@ -88,7 +88,8 @@ impl<'a> ServedAccess<'a> {
     pub(crate) fn differs(&self, stage: &Stage, other: &DeploymentId) -> Result<bool, Error> {
         let own = stage.deployment().map(|id| self.table(id)).transpose()?.flatten();
         Ok(own.zip(self.table(other)?).is_some_and(|(own, other)| {
-            !own.openings(&other).is_empty() || !other.openings(&own).is_empty()
+            !self.compare(&[stage], &own, &other).is_empty()
+                || !self.compare(&[stage], &other, &own).is_empty()
         }))
     }
 

@@ -134,6 +134,16 @@ def test_the_credential_of_a_route_never_replaces_that_of_the_api(file, backend,
     assert {received(file, path) for path in ("/", "/admin")} == {("a", "Bearer usual")}
 
 
+def test_no_spelling_of_a_path_gets_the_credential_of_another_route(file, backend):
+    file.variables = {"TOKEN": "full", "READER": "reader"}
+    own = {"backend": f"http://{backend}", "backend-credential": {"env": "READER"}}
+    file.write(auth="none", backend_credential=CREDENTIAL, headers={"request": {"x-origin": "a"}})
+    file.write(routes={"/reports/{rest+}": own}).apply()
+    sent = [received(file, path)[1] for path in ("/reports/A.json", "/Other")]
+    assert sent == ["Bearer reader", "Bearer full"] and file.call("/Reports/a").status == 400
+    assert file.call("/reports/a", method="HEAD").status == 200
+
+
 def test_status_names_a_rollback_to_keys_without_a_plan(file):
     file.write(auth="key").apply().write(auth="none").apply().command("rollback")
     warning = f"({file.api}): the route ANY / requires a key, but no usage plan"

@@ -93,6 +93,13 @@ impl MethodGuard {
         snapshot.routes.iter().filter_map(|it| guard(&it.route)).collect()
     }
 
+    /// Treats a backend's credential as a mapped header. `owner` stands for its value.
+    pub fn add_credential(&mut self, header: &str, owner: &str) {
+        let target = Target::Header(header.to_owned());
+        self.controlled
+            .push(ControlledParameter { target, value: MappedValue::OfGateway(owner.to_owned()) });
+    }
+
     /// The method's name, such as `GET /pets`.
     pub fn name(&self) -> String {
         match self.path.as_str() {

@@ -50,7 +50,7 @@ impl BackendSecrets {
 mod tests {
     use super::*;
 
-    /// `AB=1` gives the servers A and B the API's credential 1, and `AB=1/x` gives them that of a route.
+    /// In `AB=1/x`, A and B are servers, 1 is the value, and x is the route, if there is one.
     fn read(file: &str) -> BackendSecrets {
         let all = file.split(' ').filter_map(|it| it.split_once('=')).map(|(servers, rest)| {
             let (value, owner) = rest.split_once('/').unwrap_or((rest, ""));

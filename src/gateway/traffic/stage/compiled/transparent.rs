@@ -1,11 +1,14 @@
 //! Adapts the HTTP proxy integrations of a transparent API (docs/services.md).
 
 use std::net::IpAddr;
+use std::sync::Arc;
 
 use arc_swap::ArcSwapOption;
 
 use super::integration::{BackendCredential, CompiledHttp, Forwarding, Host};
+use super::method::CompiledMethod;
 use turnpike_http::client::Origin;
+use turnpike_mapping::guards::MethodGuard;
 use turnpike_mapping::uri::Uri;
 use turnpike_model::access::RoutePattern;
 use turnpike_model::http::{Integration, RouteKey};
@@ -21,6 +24,21 @@ pub(super) struct Credentials<'a> {
 }
 
 impl Credentials<'_> {
+    /// Keeps another spelling of a path from reaching its handler with another route's credential.
+    pub(super) fn protect(&self, methods: &[Arc<CompiledMethod>], guards: &mut [MethodGuard]) {
+        let has_several =
+            |it: &&Service| it.routes.values().any(|it| !it.credential_owner.is_empty());
+        let Some(service) = self.service.filter(has_several) else { return };
+        for (method, guard) in methods.iter().zip(guards) {
+            let pattern = RoutePattern { verb: method.verb, path: method.resource_path.clone() };
+            if let Some(route) = service.routes.get(&pattern)
+                && let Some(header) = &route.credential_header
+            {
+                guard.add_credential(header, &route.credential_owner);
+            }
+        }
+    }
+
     fn of(
         &self,
         http: &CompiledHttp,

@@ -81,11 +81,9 @@ impl HttpApi {
                 RouteKey::Path(verb, path) => api.full.insert(&pattern(path), verb, method),
             }
         }
-        let guards = Guards::new(
-            &all,
-            MethodGuard::of_routes(snapshot, variables),
-            api.transparency.is_some(),
-        );
+        let mut guards = MethodGuard::of_routes(snapshot, variables);
+        credentials.protect(&all, &mut guards);
+        let guards = Guards::new(&all, guards, api.transparency.is_some());
         (api, guards)
     }
 
