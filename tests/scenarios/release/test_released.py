@@ -133,6 +133,8 @@ class Released:
     reads: dict
     #: What `turnpike status` listed before the first request, so no failed request is its cause.
     problems: list
+    #: How the reads differed from the records, before any scenario changed a resource.
+    changed: list
 
     def is_closed(self, response, name):
         """Whether a route fails closed. Both commands must then name its API or its function."""
@@ -183,11 +185,12 @@ def released(request, tmp_path_factory):
     """The scenarios that share a node change different resources."""
     (version, source), directory = request.param, tmp_path_factory.mktemp("released")
     with opened(version, source, directory) as node:
+        records = [recorded(version, name) for name in ("seen.json", "reads.json")]
+        changed = changed_reads(node, source, *records)
         if (version, source) == ("0.1.0", "backup"):
             upload_code_of_0_1_0(node, directory)
         problems = output(node, "status", statuses=[0, 3, 4])["problems"]
-        records = (recorded(version, name) for name in ("seen.json", "reads.json"))
-        yield Released(node, version, *records, problems)
+        yield Released(node, version, *records, problems, changed)
 
 
 class Backend(Echo):
@@ -392,32 +395,34 @@ def uncorrected(before, now, path=""):
     ]
 
 
+def changed_reads(node, source, seen, reads):
+    """Repeats a release's recorded reads, and returns the differences that nothing explains."""
+    calls = of_all_releases(reads, "reads")
+    other_apis = {sent["api"] for sent in of_all_releases(reads, "requests")}
+    resources = {name: it for name, it in seen.items() if name != "calls"}
+    found = uncorrected(resources, read(node, other_apis))
+    clients = {name: node.client(name) for name in {call["service"] for call in calls}}
+    for call in calls:
+        service, operation = call["service"], call["operation"]
+        # A backup has no log events.
+        if (source, operation) == ("backup", "filter_log_events"):
+            continue
+        now = plain(getattr(clients[service], operation)(**call["input"]))
+        # The record leaves out this deprecated member, which is always empty.
+        assert not now.pop("searchedLogStreams", None)
+        found += uncorrected(call["output"], now, f"{service}/{operation}")
+    return found
+
+
 def test_every_folder_is_tested():
     assert {path.name for path in RELEASED.iterdir() if path.is_dir()} == {*COMMITS.values()}
 
 
-@pytest.mark.parametrize("stored", since("0.1.0"))
-def test_clients_read_what_they_read_of_the_release(stored, tmp_path):
-    version, source = stored
-    seen, reads = (recorded(version, name) for name in ("seen.json", "reads.json"))
-    del seen["calls"]
-    calls = of_all_releases(reads, "reads")
-    with opened(version, source, tmp_path) as node:
-        other_apis = {sent["api"] for sent in of_all_releases(reads, "requests")}
-        found = uncorrected(seen, read(node, other_apis))
-        clients = {name: node.client(name) for name in {call["service"] for call in calls}}
-        for call in calls:
-            service, operation = call["service"], call["operation"]
-            # A backup has no log events.
-            if (source, operation) == ("backup", "filter_log_events"):
-                continue
-            now = plain(getattr(clients[service], operation)(**call["input"]))
-            # The record leaves out this deprecated member, which is always empty.
-            assert not now.pop("searchedLogStreams", None)
-            found += uncorrected(call["output"], now, f"{service}/{operation}")
-        assert not found
-        alarms = node.client("cloudwatch").describe_alarms()["MetricAlarms"]
-        assert len(alarms) == (0 if version == "0.1.0" else 1)
+@released_since("0.1.0")
+def test_clients_read_what_they_read_of_the_release(released):
+    assert not released.changed
+    alarms = released.node.client("cloudwatch").describe_alarms()["MetricAlarms"]
+    assert len(alarms) == (0 if released.version == "0.1.0" else 1)
 
 
 @released_since("0.1.0")
