@@ -73,7 +73,7 @@ def release(binary, directory, umask=0o022, **environment):
         umask=umask,
         check=True,
         capture_output=True,
-        # It compresses a debug build three times, beside all other scenarios.
+        # It packs a debug build three times, beside all other scenarios.
         timeout=600,
     )
     return directory
@@ -81,10 +81,11 @@ def release(binary, directory, umask=0o022, **environment):
 
 @pytest.fixture(scope="module")
 def packages(tmp_path_factory):
-    """The packages of the program that is tested, without its symbols."""
+    """The packages of the program that is tested, without its symbols and without compression.
+    The packages of `STAND_IN` are compressed."""
     directory = tmp_path_factory.mktemp("packages")
     subprocess.run(["strip", "-o", directory / "stripped", BINARY], check=True)
-    return release(directory / "stripped", directory / "release", TURNPIKE_GZIP_LEVEL="1")
+    return release(directory / "stripped", directory / "release", TURNPIKE_GZIP_LEVEL="0")
 
 
 def only(directory, pattern):
