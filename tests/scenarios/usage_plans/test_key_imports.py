@@ -6,7 +6,9 @@ from conftest import fetch, nodes, refused, serve
 from integrations import mock
 
 
-@pytest.mark.parametrize("count, plans", [(10_000, 3), (20_000, 1)])
+@pytest.mark.parametrize(
+    "count, plans", [(10_000, 3), (2_000, 1), pytest.param(20_000, 1, marks=pytest.mark.long)]
+)
 def test_a_large_file_is_one_commit(tmp_path, count, plans):
     with nodes(tmp_path, 1) as (node,):
         client = node.client(read_timeout=120)

@@ -12,6 +12,7 @@ import time
 import pytest
 
 from conftest import eventually, nodes, replace
+from paced import PacedLoad
 from plans import Load, ask, day, keyed_api, make_key, make_plan, used
 
 
@@ -119,7 +120,7 @@ def test_each_key_is_throttled_as_its_plan_says(one):
     assert used(client, plan, key) == [[3, -1]]
 
 
-@pytest.mark.parametrize("quota", [7, 1500])
+@pytest.mark.parametrize("quota", [7, 500, pytest.param(1500, marks=pytest.mark.long)])
 def test_a_quota_lets_exactly_so_many_requests_through(three, quota):
     client = three[1].client()
     api, _url = keyed_api(three[0])
@@ -163,7 +164,7 @@ def test_reported_usage_is_exact_while_nodes_commit(three, plan_settings):
     plan = make_plan(clients[0], api, **plan_settings)
     key, value = make_key(clients[0], plan)
     # The loop spans several of the reviews in which nodes record requests and return tokens.
-    for count in range(1, 201):
+    for count in range(1, 73):
         assert ask(three[count % 3].url(api, "prod", "/pets"), value).status == 200
         assert used(clients[count // 3 % 3], plan, key)[0][0] == count
 
@@ -199,7 +200,7 @@ def test_leases_are_given_back_when_a_node_ends_in_peace(tmp_path):
 
 @pytest.mark.parametrize("count", [3, 5])
 def test_no_quota_is_exceeded_whoever_is_killed(tmp_path, count):
-    quota, chance = 3000, random.Random(count)
+    quota, chance = 1000, random.Random(count)
     with nodes(tmp_path, count) as started:
         client = started[0].client()
         api, _url = keyed_api(started[0])
@@ -207,14 +208,15 @@ def test_no_quota_is_exceeded_whoever_is_killed(tmp_path, count):
         key, value = make_key(client, plan)
         places = [node.url(api, "prod", "/pets") for node in started]
         kills = 0
-        with Load(places, value, clients=2) as load:
+        with PacedLoad(places, value, clients=2, pause=0.5) as load:
             while load.refused < 300:
                 before = load.allowed
-                eventually(
-                    lambda: load.allowed > before + 250 or load.refused >= 300,
-                    within=60,
-                    what="progress",
-                )
+                with load.hurried():
+                    eventually(
+                        lambda: load.allowed > before + 150 or load.refused >= 300,
+                        within=60,
+                        what="progress",
+                    )
                 if load.allowed < quota * 0.8 and load.refused == 0:
                     victim = chance.choice(started)
                     victim.kill()

@@ -48,7 +48,10 @@ def restart(node, cluster):
         eventually(lambda: member.command("cluster", "status", "--check").returncode == 0)
 
 
-def test_1000_completions_during_a_rolling_restart_are_billed_as_reported(three, model, tmp_path):
+@pytest.mark.parametrize("per_turn", [100, pytest.param(250, marks=pytest.mark.long)])
+def test_completions_during_a_rolling_restart_are_billed_as_reported(
+    three, model, tmp_path, per_turn
+):
     import openai
 
     cost = {"json": "$.usage.total_tokens", "reserve": 4000}
@@ -78,13 +81,13 @@ def test_1000_completions_during_a_rolling_restart_are_billed_as_reported(three,
 
     with concurrent.futures.ThreadPoolExecutor(8) as callers:
         for turn, node in enumerate([*three, None]):
-            calls = [callers.submit(complete, 250 * turn + it) for it in range(250)]
-            calls[30].result()
+            calls = [callers.submit(complete, per_turn * turn + it) for it in range(per_turn)]
+            calls[per_turn // 8].result()
             if node:
                 assert node.stop() == 0
                 restart(node, three)
             assert all(call.result() for call in calls)
-    assert len(model.reported) == 1000
+    assert len(model.reported) == 4 * per_turn
     eventually(lambda: buyer.billed() >= sum(model.reported), what="the last charges")
     assert buyer.billed() == sum(model.reported)
 
