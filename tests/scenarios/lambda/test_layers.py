@@ -108,8 +108,10 @@ def test_invalid_layers_are_rejected(client):
 
 
 def test_code_and_layers_have_one_size_limit(client):
-    large = {"large": "0123456789abcdef" * (9 << 20)}
-    layer = publish(client, "large", large)
+    # The limit is 250 MiB. The layer has most of it, because the code is uploaded three times.
+    mebibyte = b"0123456789abcdef" * (1 << 16)
+    layer = publish(client, "large", {"large": mebibyte * 249})
+    large = {"large": mebibyte * 2}
     make(client, "large-code", large)
     make(client, "large-layer", ECHO, Layers=[layer])
     for attempt in [

@@ -2,8 +2,11 @@
 
 import json
 import os
+import shutil
 import sys
 
+import boto3
+import botocore.config
 import pytest
 
 from conftest import nodes
@@ -14,6 +17,15 @@ from manual import block, free_ports, quickstart, run
 PYTHON_AS = """#!/bin/sh
 [ "$1" = -c ] && echo "$0" && echo {0} && exit
 CHOSEN={0} exec {1} -S "$@"
+"""
+#: Runs npm without those packages of the SDK v3 that are not for DynamoDB.
+NPM_FOR_DYNAMODB = """#!/bin/sh
+for word; do
+    shift
+    case $word in *dynamodb*) ;; @aws-sdk/*) continue ;; esac
+    set -- "$@" "$word"
+done
+exec {0} "$@"
 """
 CHOSEN = {"app.py": "import os\ndef handler(event, context):\n    return os.environ['CHOSEN']"}
 BOTO = {"app.py": "import boto3\ndef handler(event, context):\n    return boto3.__version__"}
@@ -127,8 +139,13 @@ def test_a_missing_javascript_sdk_is_explained(cluster, runtime, file, source, a
     assert advice in call(client, name).json()["errorMessage"]
 
 
-def test_the_real_sdks_are_installed_for_a_quickstart(tmp_path):
+@pytest.mark.parametrize("clients", ["dynamodb", pytest.param("all", marks=pytest.mark.long)])
+def test_the_real_sdks_are_installed_for_a_quickstart(tmp_path, monkeypatch, clients):
     """Downloads the SDKs from the configured registries."""
+    if clients == "dynamodb":
+        (tmp_path / "npm").write_text(NPM_FOR_DYNAMODB.format(shutil.which("npm")))
+        (tmp_path / "npm").chmod(0o755)
+        monkeypatch.setenv("PATH", str(tmp_path), prepend=os.pathsep)
     sources = {
         "python3.12": ("app.py", BOTO["app.py"].replace("__version__", "__file__")),
         NODE: (
@@ -137,16 +154,13 @@ def test_the_real_sdks_are_installed_for_a_quickstart(tmp_path):
         ),
         "nodejs16.x": ("app.js", "require('aws-sdk')\nexports.handler = async () => 'v2'"),
     }
-    script = [block("sdks"), 'eval "$(turnpike env)"']
-    for number, (runtime, (file, source)) in enumerate(sources.items()):
-        (tmp_path / f"{number}.zip").write_bytes(package({file: source}))
-        script += [
-            f"aws lambda create-function --function-name f{number} --runtime {runtime}"
-            " --handler app.handler --role arn:aws:iam::000000000000:role/any --memory-size 256"
-            f" --timeout 60 --zip-file fileb://{number}.zip",
-            f"aws lambda invoke --function-name f{number} {number}.json",
-        ]
     with quickstart(tmp_path, free_ports(), arguments=["--functions", "on"]):
-        run("\n".join(script), tmp_path, timeout=900)
-    python, *javascript = (json.loads((tmp_path / f"{n}.json").read_text()) for n in range(3))
+        run(block("sdks"), tmp_path, timeout=900)
+        left = json.loads((tmp_path / ".turnpike/quickstart.json").read_text())
+        session = boto3.Session(left["access_key_id"], left["secret_access_key"], None, "us-east-1")
+        patient = botocore.config.Config(read_timeout=150)
+        client = session.client("lambda", endpoint_url=left["endpoint"], config=patient)
+        for number, (runtime, (file, source)) in enumerate(sources.items()):
+            make(client, f"f{number}", {file: source}, runtime, MemorySize=256, Timeout=60)
+        python, *javascript = (call(client, f"f{number}").json() for number in range(3))
     assert "/sdks/python/boto3/" in python and javascript == ["v3", "v2"]
