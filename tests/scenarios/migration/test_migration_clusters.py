@@ -68,30 +68,36 @@ def test_a_validating_http_api_moves_in_one_run_with_its_reference(both, backend
     assert old.replace(*addresses) == new and "Not scanned yet" in new
 
 
-@pytest.mark.parametrize(("action", "status"), [("roll", 200), ("revoke", 403)])
-def test_a_portal_moves_with_its_customers_and_follows_their_changes(both, action, status):
+def test_a_portal_moves_with_its_customers_and_follows_their_changes(both):
     (source, target), store = both, Store(both[0])
     staying, suspended, deleted = customers = [store.customer() for _ in range(3)]
     for customer in customers:
         customer.act(f"/account/plans/{store.free}/subscribe")
-    key, adopted = make_key(source.client(), store.pro)
-    link = store.admin("POST", "invitations", email="old@example.com", key=key)["url"]
-    values = [*(it.value(it.keys()[0]) for it in customers), adopted]
+    values, adopted = [it.value(it.keys()[0]) for it in customers], {}
+    for action in ("roll", "revoke"):
+        key, value = make_key(source.client(), store.pro)
+        link = store.admin("POST", "invitations", email=f"{action}@example.com", key=key)["url"]
+        adopted[action] = key, link
+        values.append(value)
     statuses = lambda: [ask(target.url(store.api, "prod", "/pets"), it).status for it in values]
     with Billing(store) as billing:
         dry = migrate(source.admin, target, "--dry-run")
         assert dry.report["resources"] == migrate(source.admin, target).report["resources"]
-        assert statuses() == [200] * 4 and migrate(source.admin, target).writes == 0
+        assert statuses() == [200] * 5 and migrate(source.admin, target).writes == 0
 
         store.admin("POST", f"customers/{suspended.id}/suspend")
         store.admin("DELETE", f"customers/{deleted.id}")
-        holder = store.client()
-        holder.submit(holder.get(link), "/invitation", {"password": PASSWORD})
-        holder.act(f"/account/keys/{key}/{action}")
+        for action, (key, link) in adopted.items():
+            holder = store.client()
+            holder.submit(holder.get(link), "/invitation", {"password": PASSWORD})
+            holder.act(f"/account/keys/{key}/{action}")
         billing.expect("customer.suspended", "subscription.canceled", "customer.deleted")
         migrate(source.admin, target)
-        assert statuses() == [200, 403, 403, status]
-        assert used(target.client(), store.pro, key)[0][0] == 1 + (status == 200)
+        assert statuses() == [200, 403, 403, 200, 403]
+        assert [used(target.client(), store.pro, key)[0][0] for key, _ in adopted.values()] == [
+            2,
+            1,
+        ]
 
         # The target signs with the same secret, and has not repeated the source's events.
         moved = store.client(target)

@@ -1,6 +1,8 @@
 """`turnpike migrate` as a client: its calls, faults, interruptions, secrets and permissions."""
 
 import contextlib
+import datetime
+import functools
 import json
 import pathlib
 import re
@@ -12,7 +14,16 @@ import pytest
 from conftest import SECRET, eventually, nodes, refused
 from identities import ACCOUNT, statement, user
 from migrations import SOURCE_ACCOUNT, TIMEOUT, invocation, migrate
-from source_accounts import CERTIFICATE, DOMAIN, differences, fill, read_everything, read_operations
+from plans import ask, keyed_api, make_key, make_plan
+from source_accounts import (
+    CERTIFICATE,
+    differences,
+    fill,
+    fill_rest,
+    fill_version_2,
+    read_everything,
+    read_operations,
+)
 from source_relay import FAULTS, UNKNOWN_MEMBER, Interrupter, Relay
 from stored_files import contents
 
@@ -37,11 +48,17 @@ UNREAD = {
 }
 
 
+@contextlib.contextmanager
+def empty_source(directory):
+    place = lambda _: {"environment": FUNCTIONS | {"TURNPIKE_ACCOUNT": SOURCE_ACCOUNT}}
+    with nodes(directory, 1, place) as (node,):
+        yield node
+
+
 @pytest.fixture(scope="module")
 def source(tmp_path_factory, backend):
     """A node with a complete account. `values` has the values of its keys."""
-    place = lambda _: {"environment": FUNCTIONS | {"TURNPIKE_ACCOUNT": SOURCE_ACCOUNT}}
-    with nodes(tmp_path_factory.mktemp("source"), 1, place) as (node,):
+    with empty_source(tmp_path_factory.mktemp("source")) as node:
         node.values = fill(node, backend)
         yield node
 
@@ -88,14 +105,23 @@ def is_reported(path, one, other, result):
     return one and other and any(map(result.findings, texts))
 
 
+@functools.cache
+def read_source(source, service, _day):
+    """No scenario changes a source's APIs, but the responses about usage depend on the day."""
+    return read_everything(source.client(service))
+
+
 def assert_same(source, target, result):
+    """Returns the read operations for which the source has no resource."""
+    today, unread = datetime.datetime.now(datetime.UTC).date(), set()
     for service in SERVICES:
-        client = source.client(service)
-        expected, found = read_everything(client), read_everything(target.client(service))
+        client = target.client(service)
+        expected, found = read_source(source, service, today), read_everything(client)
         others = [it for it in differences(expected, found) if not is_reported(*it, result)]
         assert not others, "\n".join(map(str, others))
         succeeded = {name for (name, *_), response in expected.items() if "error" not in response}
-        assert read_operations(client).keys() - succeeded - UNREAD == set()
+        unread |= read_operations(client).keys() - succeeded
+    return unread
 
 
 def test_an_account_moves_through_faults_and_small_pages_with_the_published_policy(source, moved):
@@ -104,7 +130,7 @@ def test_an_account_moves_through_faults_and_small_pages_with_the_published_poli
     assert result.report["sourceCalls"] == relay.calls.total()
     assert result.counts("API key") == {"created": len(source.values)}
     assert result.counts("function") == result.counts("web ACL") == {"created": 1}
-    assert_same(source, target, result)
+    assert assert_same(source, target, result) - UNREAD == set()
     assert migrate(source.admin, target).writes == 0
 
 
@@ -160,32 +186,64 @@ def test_the_environment_does_not_override_the_profile(source, moved):
     assert not other.calls
 
 
-# The call after which the command is killed, by the state that it leaves.
+def fill_keys(node, _backend):
+    client, (api, url) = node.client(), keyed_api(node)
+    plan = make_plan(client, api, quota={"limit": 100, "period": "MONTH"}, tags={"team": "pets"})
+    values = [make_key(client, plan, tags={"team": "pets"})[1] for _ in range(2)]
+    assert [ask(url("/pets"), value).status for value in values] == [200] * 2
+
+
+# The call after which the command is killed, by the part of the account that it belongs to, and by
+# the state that it leaves.
 INTERRUPTIONS = {
-    "draft replaced by an export": r"PUT /restapis/{pets}\?mode=overwrite",
-    "function without record": r"POST /2015-03-31/functions ",
-    "empty API": r"POST /restapis\?",
-    "route without stage": r"POST /v2/apis/\w+/routes",
-    "stage without settings": r"POST /restapis/{pets}/stages",
-    "documentation replaced by an export": r"PUT /restapis/\w+/documentation/parts",
-    "domain name without mappings": r"POST /domainnames",
-    "plan without stages": r"POST /usageplans\?",
-    "key without plan": r"POST /apikeys",
-    "usage without response": r"PUT /_turnpike/migrations/\S+/usage/",
+    fill_rest: {
+        "draft replaced by an export": r"PUT /restapis/{pets}\?mode=overwrite",
+        "empty API": r"POST /restapis\?",
+        "stage without settings": r"POST /restapis/{pets}/stages",
+        "documentation replaced by an export": r"PUT /restapis/\w+/documentation/parts",
+        "domain name without mappings": r"POST /domainnames",
+    },
+    fill_version_2: {
+        "function without record": r"POST /2015-03-31/functions ",
+        "route without stage": r"POST /v2/apis/\w+/routes",
+    },
+    fill_keys: {
+        "plan without stages": r"POST /usageplans\?",
+        "key without plan": r"POST /apikeys",
+        "usage without response": r"PUT /_turnpike/migrations/\S+/usage/",
+    },
 }
+IN_PARTS = [
+    pytest.param(part, pattern, id=state)
+    for part, patterns in INTERRUPTIONS.items()
+    for state, pattern in patterns.items()
+]
+IN_WHOLE = [
+    pytest.param(fill, it.values[1], id=f"{it.id}, whole account", marks=pytest.mark.long)
+    for it in IN_PARTS
+]
 
 
-@pytest.mark.parametrize("pattern", INTERRUPTIONS.values(), ids=INTERRUPTIONS)
-def test_a_killed_run_is_resumed(source, target, pattern):
-    pets = source.client().get_base_path_mapping(domainName=DOMAIN, basePath="pets")["restApiId"]
+@pytest.fixture(scope="module")
+def filled(request, tmp_path_factory, backend):
+    """A source with what the function in the parameter creates."""
+    with empty_source(tmp_path_factory.mktemp("filled")) as node:
+        request.param(node, backend)
+        yield node
+
+
+@pytest.mark.parametrize(("filled", "pattern"), IN_PARTS + IN_WHOLE, indirect=["filled"])
+def test_a_killed_run_is_resumed(filled, target, pattern):
+    apis = filled.client().get_rest_apis()["items"]
+    pets = next((it["id"] for it in apis if it["name"] == "pets"), None)
     with Relay(target.admin) as relay:
         relay.RequestHandlerClass, relay.pattern = Interrupter, pattern.format(pets=pets)
         environment = {"TURNPIKE_ADMIN_URL": relay.url}
-        with invocation(source.admin, target, environment=environment) as (command, options):
+        with invocation(filled.admin, target, environment=environment) as (command, options):
             relay.process = subprocess.Popen(command, **options)
             output = relay.process.communicate(timeout=TIMEOUT)
     assert relay.process.returncode == -signal.SIGKILL, output
-    assert_same(source, target, migrate(source.admin, target))
+    assert_same(filled, target, migrate(filled.admin, target))
 
 
 def test_choosing_ids_needs_its_own_permission(source, target):
