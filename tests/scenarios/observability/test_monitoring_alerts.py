@@ -332,23 +332,6 @@ def input_series(series):
     ]
 
 
-def promtool_test(alert, fires, series):
-    """A case in promtool's words."""
-    name, severity = alert.split()
-    firing = f'ALERTS{{alertname="{name}",severity="{severity}",alertstate="firing"}}'
-    return {
-        "interval": "1m",
-        "input_series": input_series(series),
-        "promql_expr_test": [
-            {
-                "expr": f"count({firing})",
-                "eval_time": f"{MINUTES}m",
-                "exp_samples": [{"labels": "{}", "value": 1}] if fires else [],
-            }
-        ],
-    }
-
-
 @functools.cache
 def rules_for(name):
     """The rule file with only one alert and the rules that it needs, which saves CPU time."""
@@ -364,11 +347,41 @@ def rules_for(name):
     return json.dumps({"groups": groups})
 
 
+@pytest.fixture(scope="module")
+def firing(tmp_path_factory):
+    """Returns the case number and the severity of each firing alert with a name.
+
+    Each case is a job of its own. The rules keep jobs apart, so one evaluation serves them all.
+    """
+
+    @functools.cache
+    def evaluate(name):
+        inputs = []
+        for number, (alert, _, series) in enumerate(CASES):
+            for it in input_series(series) if alert.split()[0] == name else []:
+                metric, _, labels = it["series"].partition("{")
+                inputs.append(it | {"series": f'{metric}{{job="{number}",{labels or "}"}'})
+        query = f'ALERTS{{alertname="{name}",alertstate="firing"}}'
+        test = {
+            "interval": "1m",
+            "input_series": inputs,
+            "promql_expr_test": [{"expr": query, "eval_time": f"{MINUTES}m"}],
+        }
+        # promtool prints the samples that it did not expect. Each alert has a case that fires.
+        printed = promtool(rules_for(name), test, "5m", tmp_path_factory.mktemp(name))
+        found = re.findall(r'\bjob="(\d+)".*?\bseverity="(\w+)"', printed.partition("got:")[2])
+        assert found, printed
+        return [(int(number), severity) for number, severity in found]
+
+    return evaluate
+
+
 @needs_prometheus
-@pytest.mark.parametrize(("alert", "fires", "series"), CASES)
-def test_alerts_fire_when_they_should(alert, fires, series, tmp_path):
-    test = promtool_test(alert, fires, series)
-    assert not promtool(rules_for(alert.split()[0]), test, "5m", tmp_path)
+@pytest.mark.parametrize("number", range(len(CASES)), ids=lambda it: f"{CASES[it][0]}-{it}")
+def test_alerts_fire_when_they_should(number, firing):
+    alert, fires, series = CASES[number]
+    name, severity = alert.split()
+    assert firing(name).count((number, severity)) == int(fires), series
 
 
 SHOP = named("api", "a", "shop", "shop")

@@ -1,6 +1,7 @@
 """All rules together page only when a person must act."""
 
 import itertools
+import re
 
 import pytest
 
@@ -241,26 +242,37 @@ def samples(series):
     )
 
 
-def fired(severity, expected):
-    """promtool's test that exactly the expected alerts have fired at some time."""
-    history = f'last_over_time(ALERTS{{alertstate="firing",severity="{severity}"}}[1h])'
-    labels = ['{{alertname="{}",stage="{}"}}'.format(*it.partition(" ")[::2]) for it in expected]
-    return {
-        "expr": f"group by (alertname, stage) ({history})",
-        "eval_time": f"{MINUTES}m",
-        "exp_samples": [{"labels": it.replace(',stage=""', ""), "value": 1} for it in labels],
+@pytest.fixture(scope="module")
+def fired(tmp_path_factory):
+    """The labels of all alerts that fire at some time.
+
+    Each story is a job of its own. The rules keep jobs apart, so one evaluation serves them all.
+    """
+    inputs = [
+        {"series": name.replace("{", f'{{job="{story}",'), "values": samples(it)}
+        for story, (series, _, _) in STORIES.items()
+        for name, it in (series.series() if isinstance(series, Cluster) else series).items()
+    ]
+    history = 'last_over_time(ALERTS{alertstate="firing"}[1h])'
+    query = f"group by (job, severity, alertname, stage) ({history})"
+    test = {
+        "interval": f"{STEP}s",
+        "input_series": inputs,
+        "promql_expr_test": [{"expr": query, "eval_time": f"{MINUTES}m"}],
     }
+    # promtool prints the samples that it did not expect.
+    printed = promtool(RULES.read_text(), test, f"{STEP}s", tmp_path_factory.mktemp("stories"))
+    found = re.findall(r"\{(.*?)\}", printed.partition("got:")[2])
+    assert found, printed
+    return [dict(re.findall(r'(\w+)="(.*?)"', labels)) for labels in found]
 
 
 @needs_prometheus
 @pytest.mark.parametrize("story", STORIES)
-def test_alerts_page_only_when_a_person_must_act(story, tmp_path):
-    series, pages, warnings = STORIES[story]
-    series = series.series() if isinstance(series, Cluster) else series
-    test = {
-        "interval": f"{STEP}s",
-        "input_series": [{"series": name, "values": samples(it)} for name, it in series.items()],
-        "promql_expr_test": [fired("critical", pages), fired("warning", warnings)],
-    }
-    failures = promtool(RULES.read_text(), test, f"{STEP}s", tmp_path)
-    assert not failures, failures
+def test_alerts_page_only_when_a_person_must_act(story, fired):
+    _, pages, warnings = STORIES[story]
+    alerts = {"critical": set(), "warning": set()}
+    for it in fired:
+        if it["job"] == story:
+            alerts[it["severity"]].add(f"{it['alertname']} {it.get('stage', '')}".strip())
+    assert alerts == {"critical": set(pages), "warning": set(warnings)}
