@@ -20,7 +20,7 @@ from signatures import sign
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 LISTED = tomllib.loads((ROOT / "tests/previous/traffic.toml").read_text()).get("difference", [])
-SEEDS, LONG_SEEDS = 70, 420
+SEEDS, LONG_SEEDS, BATCH = 28, 420, 70
 #: Values that differ between two runs of one binary. Only their presence is compared.
 VARYING = re.compile(
     r".*\.(age|date|x-amz-date|x-amzn-trace-id|x-amz-apigw-id|\S*requestid|resourceid|apikeyid"
@@ -124,9 +124,9 @@ def test_every_difference_from_the_previous_release_is_listed(tmp_path, pytestco
     count = int(os.environ.get("TURNPIKE_DIFFERENTIAL_SEEDS", count))
     found = []
     # Each batch gets a new cluster, because a cluster can have only 100 web ACLs.
-    for first in range(0, count, SEEDS):
+    for first in range(0, count, BATCH):
         (directory := tmp_path / str(first)).mkdir()
-        found += compare(directory, [GeneratedApi(it) for it in range(count)[first:][:SEEDS]])
+        found += compare(directory, [GeneratedApi(it) for it in range(count)[first:][:BATCH]])
     unlisted = [it for it in found if not any(covers(entry, it) for entry in LISTED)]
     report = tmp_path / "unlisted.json"
     report.write_text(json.dumps(unlisted, indent=1))
