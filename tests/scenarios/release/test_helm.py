@@ -17,6 +17,8 @@ pytestmark = needs_helm
 
 # The chart's kubeVersion, and the newest that there are schemas of.
 VERSIONS = ("1.30", kubernetes_validate.latest_version())
+# The library would parse all of Kubernetes' definitions again for each manifest.
+read_schema = functools.cache(kubernetes_validate.utils.schema_contents)
 # Kinds of other projects, of which Kubernetes has no schemas.
 FOREIGN = {"HTTPRoute", "ServiceMonitor", "PrometheusRule"}
 PEER = {"namespaceSelector": {"matchLabels": {"team": "operations"}}}
@@ -177,7 +179,8 @@ def test_the_chart_runs_the_release_that_it_comes_with():
 
 
 @pytest.mark.parametrize("version", VERSIONS)
-def test_manifests_have_kubernetes_schemas(manifests, version):
+def test_manifests_have_kubernetes_schemas(manifests, version, monkeypatch):
+    monkeypatch.setattr(kubernetes_validate.utils, "schema_contents", read_schema)
     for manifest in manifests:
         if manifest["kind"] not in FOREIGN:
             kubernetes_validate.validate(manifest, version, strict=True)
