@@ -3,6 +3,7 @@
 import json
 import random
 import subprocess
+import threading
 
 from api_files import ELSEWHERE, ApiFile, Calling
 from conftest import BINARY, eventually, nodes
@@ -142,7 +143,7 @@ def test_after_any_sequence_the_api_behaves_like_a_fresh_apply(
         (file.path.parent / "openapi.json").write_text(json.dumps(DOCUMENT))
         return file
 
-    for seed in range(12 if request.config.getoption("--long") else 2):
+    for seed in range(12 if request.config.getoption("--long") else 1):
         chance, changed, key = random.Random(seed), new_file(), None
         for step in range(6):
             settings, fresh, node = generate(chance, backend, issuer), new_file(), three[step % 3]
@@ -186,6 +187,21 @@ class Observed:
             self.status = "whole" if is_whole else f"mixed: {echoed}"
 
 
+class Bursts(Calling):
+    """Calls at full speed while `hurry` is set, and slowly otherwise."""
+
+    def __init__(self, *calls):
+        self.hurry = threading.Event()
+        super().__init__(*calls)
+
+    def repeat(self, call, seen):
+        def paced():
+            self.hurry.wait(0.05)
+            return call()
+
+        super().repeat(paced, seen)
+
+
 def test_no_crash_mixes_two_files_or_lets_a_stranger_in(tmp_path, backend, request):
     chance = random.Random(1)
     with nodes(tmp_path, 3) as cluster:
@@ -194,7 +210,7 @@ def test_no_crash_mixes_two_files_or_lets_a_stranger_in(tmp_path, backend, reque
         ).apply()
         calls = [lambda node=node: file.call("/admin/a", node) for node in cluster]
         calls += [lambda node=node: Observed(file.call("/open", node)) for node in cluster]
-        with Calling(*calls) as callers:
+        with Bursts(*calls) as callers:
             for number in range(1, 120 if request.config.getoption("--long") else 16):
                 file.node, file.settings = chance.choice(cluster), {}
                 file.write(
@@ -227,7 +243,9 @@ def interrupt(cluster, node, words, callers, chance, kills_leader):
     )
     quiet = {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL}
     with subprocess.Popen([BINARY, *words], env=variables, **quiet) as command:
+        callers.hurry.set()
         eventually(lambda: count() >= until, pause=0.001)
         (leader if kills_leader else command).kill()
+        callers.hurry.clear()
     if kills_leader:
         leader.start().wait_ready()

@@ -68,8 +68,8 @@ def stage(three):
     return Stage(three, url("").split("/")[-2])
 
 
-def test_a_canary_gets_its_share_on_all_nodes_together(stage):
-    requests, share = 3000, 0.2
+def test_a_canary_gets_its_share_on_all_nodes_together(stage, request):
+    requests, share = 3000 if request.config.getoption("--long") else 1200, 0.2
     stage.share(100 * share)
     callers = itertools.cycle(stage.callers())
     answers = collections.Counter(next(callers).ask() for _ in range(requests))
@@ -196,14 +196,14 @@ class Load(Threads):
                 self.left -= 1
 
 
-def test_no_request_fails_while_a_canary_is_changed_promoted_and_removed(stage):
+def test_no_request_fails_while_a_canary_is_changed_promoted_and_removed(stage, request):
     deployments = [
         stage.client.create_deployment(restApiId=stage.api)["id"],
         stage.client.get_stage(**stage.place)["deploymentId"],
     ]
     copy = lambda place, to: [{"op": "copy", "from": f"/canarySettings/{place}", "path": to}]
-    rounds = 0
-    with Load(stage.callers() + stage.callers(), 10_000) as load:
+    rounds, requests = 0, 10_000 if request.config.getoption("--long") else 2000
+    with Load(stage.callers() + stage.callers(), requests) as load:
         for deployment in itertools.cycle(deployments):
             stage.change(
                 replace("/canarySettings/deploymentId", deployment),
@@ -221,7 +221,7 @@ def test_no_request_fails_while_a_canary_is_changed_promoted_and_removed(stage):
                 [{"op": "remove", "path": "/canarySettings"}], replace("/variables/v", "base")
             )
             rounds += 1
-            if load.left <= 0:
+            if load.left <= 0 and rounds > 1:
                 break
     # After a promotion the base has the canary's variables, until they are set back.
     possible = {BASE, CANARY, "false canary", " canary", " base"}

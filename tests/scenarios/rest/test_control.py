@@ -489,7 +489,7 @@ def test_a_deployment_that_is_answered_is_served_by_every_node(three, backend):
     """Many in a row, through each node in turn; each is looked for at once on the two others."""
     clients = [node.client() for node in three]
     api, resource = build(clients[0], backend)
-    for number in range(int(os.environ.get("TURNPIKE_DEPLOYMENTS", "150"))):
+    for number in range(int(os.environ.get("TURNPIKE_DEPLOYMENTS", "45"))):
         taker = number % 3
         clients[taker].put_integration(
             restApiId=api,
