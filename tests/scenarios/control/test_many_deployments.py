@@ -68,12 +68,13 @@ def test_equal_deployments_are_stored_once(tmp_path):
 
 
 @needs_previous
-def test_the_upgrade_check_does_not_keep_all_deployments_in_memory(tmp_path):
-    # The memory of the chart's jobs.
-    limit, backup = 128 * MIB, tmp_path / "backup"
+def test_the_upgrade_check_does_not_keep_all_deployments_in_memory(tmp_path, request):
+    # The chart's jobs have 128 MiB. A lower limit is exceeded by fewer deployments.
+    mebibytes = 128 if request.config.getoption("--long") else 64
+    limit, backup = mebibytes * MIB, tmp_path / "backup"
     with nodes(tmp_path, 1, founded_by_previous) as (node,):
         api, client = large_api(node), node.client()
-        for number in range(260):
+        for number in range(2 * mebibytes + 4):
             # A backup stores equal deployments only once.
             patch = replace("/minimumCompressionSize", str(number))
             client.update_rest_api(restApiId=api, patchOperations=patch)
