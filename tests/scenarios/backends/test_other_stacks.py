@@ -1,6 +1,7 @@
 """HTTP/2 and gRPC with the implementations of Go and nghttp2."""
 
 import contextlib
+import json
 import os
 import pathlib
 import shutil
@@ -58,17 +59,30 @@ def running(*command):
             process.kill()
 
 
+def build_and_vet(source, program):
+    settings = {"GO111MODULE": "off", "GOCACHE": str(TOOLS / "go-cache"), "GOGC": "400"}
+    settings["GOPATH"] = f"{LIBRARIES}:/usr/share/gocode"
+    go = lambda *words: output(GO, *words, env=os.environ | settings)
+    # The precompiled standard library is used only if it has the default flags.
+    flags = ["-gcflags=all=-N -l -dwarf=false", "-gcflags=std="]
+    go("build", *flags, "-ldflags=-s -w", "-o", program, source)
+    # `go vet` would also analyze the source of each of about 190 dependencies.
+    listed = go("list", *flags, "-deps", "-export", "-f", "{{.ImportPath}}={{.Export}}", source)
+    files = dict(line.split("=", 1) for line in listed.splitlines())
+    unit = {"Compiler": "gc", "ImportPath": "main", "GoFiles": [str(source)], "PackageFile": files}
+    unit |= {"ImportMap": {name: name for name in files}, "VetxOutput": os.devnull}
+    (config := program.with_suffix(".cfg")).write_text(json.dumps(unit))
+    go("tool", "vet", config)
+
+
 @pytest.mark.skipif(
     not (GO and LIBRARIES.parents[1].exists()),
     reason="run `tests/fetch-tools golang-go golang-google-grpc-dev`",
 )
 def test_the_interoperability_cases_pass_between_gos_client_and_server(node, tmp_path):
     source, program = pathlib.Path(passthrough.__file__).with_name("interop.go"), tmp_path / "it"
-    settings = {"GO111MODULE": "off", "GOCACHE": str(TOOLS / "go-cache"), "CGO_ENABLED": "0"}
-    settings |= {"GOPATH": f"{LIBRARIES}:/usr/share/gocode", "GOFLAGS": "-gcflags=all=-N"}
     assert output(pathlib.Path(GO).resolve().with_name("gofmt"), "-l", source) == ""
-    for step in (["build", "-o", program], ["vet"]):
-        output(GO, *step, source, env=os.environ | settings)
+    build_and_vet(source, program)
     with running(program) as server:
         address = f"127.0.0.1:{int(server.stdout.readline())}"
         api = front([node], Pool(node, [address], "--protocol-version", "grpc").url)
