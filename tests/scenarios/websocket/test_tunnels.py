@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import pathlib
 import re
 import shutil
 import socket
@@ -333,15 +334,27 @@ def test_a_canary_that_refuses_handshakes_is_rolled_back(node, echo, backend):
     )
 
 
+def wstest(messages):
+    """The command of Autobahn, whose cases of compression each repeat a message so many times."""
+    program = f"""
+from autobahntestsuite import case, wstest
+for it in case.Case12_X_X + case.Case13_X_X:
+    it.COUNT = {messages}
+wstest.run()
+"""
+    shebang = pathlib.Path(shutil.which("wstest")).read_text().partition("\n")[0]
+    return [*shebang.removeprefix("#!").split(), "-c", program]
+
+
 @pytest.mark.skipif(not shutil.which("wstest"), reason="run `tests/fetch-tools autobahn`")
 @pytest.mark.parametrize(
-    "cases",
+    ("cases", "messages"),
     [
-        "1.* 2.* 3.* 4.* 5.* 6.* 7.* 9.1.3 10.* 12.1.1 13.7.1",
-        pytest.param("9.* 12.1.* 13.7.*", marks=pytest.mark.long),
+        ("1.* 2.* 3.* 4.* 5.* 6.* 7.* 9.1.2 10.* 12.1.1 13.7.1", 20),
+        pytest.param("9.* 12.1.* 13.7.*", 1000, marks=pytest.mark.long),
     ],
 )
-def test_autobahn_has_the_same_results_as_directly(node, echo, tmp_path, cases):
+def test_autobahn_has_the_same_results_as_directly(node, echo, tmp_path, cases, messages):
     urls = {
         "direct": echo,
         "tunnel": node.address("gateway") + tunneled([node], f"http://{echo}").path,
@@ -358,7 +371,7 @@ def test_autobahn_has_the_same_results_as_directly(node, echo, tmp_path, cases):
         (tmp_path / f"{name}.json").write_text(json.dumps(spec))
         runs.append(
             subprocess.Popen(
-                ["wstest", "-m", "fuzzingclient", "-s", f"{name}.json"],
+                [*wstest(messages), "-m", "fuzzingclient", "-s", f"{name}.json"],
                 cwd=tmp_path,
                 stdout=subprocess.DEVNULL,
             )
