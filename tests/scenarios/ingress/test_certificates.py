@@ -107,8 +107,8 @@ def test_what_can_not_be_used_changes_nothing(acm, pair, tmp_path):
 
 
 def test_certificates_are_listed_by_kind_in_pages(acm, pair):
-    rsa = ["-newkey", "rsa:2048", "-nodes"]
-    made = [acm("import_certificate", **pair("rsa.example", newkey=rsa)) for _ in range(3)]
+    rsa = pair("rsa.example", newkey=["-newkey", "rsa:2048", "-nodes"])
+    made = [acm("import_certificate", **rsa) for _ in range(3)]
     made.append(acm("import_certificate", **pair("curve.example")))
     *arns, curve = [each["CertificateArn"] for each in made]
     found, more = [], {}

@@ -39,8 +39,13 @@ class Site(Echo):
 
     def body(self):
         if self.headers["Transfer-Encoding"]:
-            return self.read_chunks()
+            return b"".join(iter(self.read_chunk, b""))
         return self.rfile.read(int(self.headers["Content-Length"] or 0))
+
+    def read_chunk(self):
+        data = self.rfile.read(int(self.rfile.readline(), 16))
+        self.rfile.readline()
+        return data
 
 
 @contextlib.contextmanager
@@ -79,9 +84,11 @@ def test_git_pushes_and_clones_15_mb_with_the_key_as_its_password(three, tmp_pat
 
     def git(*words, input=None, **more):
         own = {"PATH": os.environ["PATH"], "HOME": str(tmp_path), "GIT_CONFIG_NOSYSTEM": "1"}
-        author = ["-c", "user.name=Test", "-c", "user.email=test@example.com"]
+        settings = ["-c", "user.name=Test", "-c", "user.email=test@example.com"]
+        # Random bytes do not shrink, and the attempt is slow.
+        settings += ["-c", "core.compression=0"]
         return subprocess.check_output(
-            ["git", *author, *words], cwd=tmp_path, env=own | more, input=input, timeout=120
+            ["git", *settings, *words], cwd=tmp_path, env=own | more, input=input, timeout=120
         )
 
     data = random.Random(1).randbytes(15_000_000)
