@@ -10,6 +10,7 @@ import pytest
 from conftest import KEY, SECRET, nodes
 from identities import credentials, trust
 from manual import ROOT, block, free_ports, quickstart, replaced, run
+from preloaded_aws import preloaded_aws  # noqa: F401
 from user_pools import Issuer
 
 ENV = 'eval "$(turnpike env)"'

@@ -7,6 +7,7 @@ import pytest
 
 from conftest import KEY, SECRET, Node, build, fetch, free_port
 from manual import block, free_ports, quickstart, replaced, run
+from preloaded_aws import preloaded_aws  # noqa: F401
 from user_pools import Issuer
 
 

@@ -12,6 +12,7 @@ from acme_server import AcmeServer
 from certificates import Authority
 from conftest import KEY, SECRET, eventually, free_port
 from manual import block, clean_environment, free_ports, quickstart, replaced, run
+from preloaded_aws import preloaded_aws  # noqa: F401
 from telemetry import Http, receiving
 
 ROOT_CREDENTIALS = f"TURNPIKE_ROOT_ACCESS_KEY_ID={KEY} TURNPIKE_ROOT_SECRET_ACCESS_KEY={SECRET}"
