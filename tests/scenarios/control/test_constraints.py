@@ -2,6 +2,7 @@
 
 import io
 import itertools
+import re
 import zipfile
 from concurrent.futures import ThreadPoolExecutor
 
@@ -21,6 +22,10 @@ UNMATCHED = ":* \n\x00\u0100"
 LONGEST = 140_000
 #: Clients do not know the first member, and use the second to select an endpoint.
 NOT_SENT = {"ExpiresInSeconds", "EndpointId"}
+#: The position of the first structure in a list that is a member of the input.
+FIRST_ITEM = re.compile(r"^(\w+)\.1(?=\.member)")
+#: An error lists 25 violations, and an item may have others besides that of its case.
+ITEMS_PER_CALL = 12
 ROLE = "arn:aws:iam::000000000000:role/any"
 
 
@@ -51,12 +56,18 @@ def sample(node, size=1):
     if node.get("kind") in ("integer", "double"):
         return size
     if node.get("kind") == "list":
-        return [sample(node["member"])] * size
+        return [filler(node["member"])] * size
     if "members" in node:
-        return {name: sample(it) for name, it in list(node["members"].items())[:2]}
+        members = enumerate(node["members"].items())
+        return {name: filler(it) for at, (name, it) in members if at < 2 or it.get("required")}
     if "key" in node:
         return {f"k{number}": sample(node["value"]) for number in range(size)}
     return "1" * size
+
+
+def filler(node):
+    """A value that violates few constraints, so that an error has room for those of the cases."""
+    return node["enum"][0] if "enum" in node else sample(node, max(1, int(node.get("min", 1))))
 
 
 def own_violations(node):
@@ -114,15 +125,34 @@ def is_reported(message, case):
 
 
 def batches(inputs):
-    """Calls with one violation in each member."""
+    """Calls with one violation in each member, or in each of several items of a member."""
     for (service, operation, _), tree in inputs.items():
         members = {name: it for name, it in tree.get("members", {}).items() if name not in NOT_SENT}
         path = {name: "name" for name, it in members.items() if isinstance(it.get("from"), dict)}
         cases = {name: [] for name in members}
         for case in violations({"members": members}, ""):
-            cases[next(iter(case[0]), next(iter(members)))].append(case)
-        for batch in itertools.zip_longest(*cases.values()):
-            yield service, operation, path, list(filter(None, batch))
+            groups = cases[next(iter(case[0]), next(iter(members)))]
+            group = [*groups[-1], case] if groups else []
+            if 0 < len(group) <= ITEMS_PER_CALL and all(FIRST_ITEM.match(it[1]) for it in group):
+                groups[-1] = group
+            else:
+                groups.append([case])
+        for batch in itertools.zip_longest(*cases.values(), fillvalue=[]):
+            yield service, operation, path, sum(batch, [])
+
+
+def combined(batch):
+    """The input with all violations of a batch, and the cases with their positions in it."""
+    members, placed = {}, []
+    for values, at, words in batch:
+        if FIRST_ITEM.match(at):
+            [(name, items)] = values.items()
+            members[name] = members.get(name, []) + items
+            at = FIRST_ITEM.sub(rf"\1.{len(members[name])}", at)
+        else:
+            members |= values
+        placed.append((values, at, words))
+    return members, placed
 
 
 def test_a_violation_of_each_constraint_is_rejected(node, inputs):
@@ -132,12 +162,13 @@ def test_a_violation_of_each_constraint_is_rejected(node, inputs):
     def missed(call):
         service, operation, path, batch = call
         send = lambda values: error_of(clients[service], operation, path | values)[1]
-        message = send({name: it for case in batch for name, it in case[0].items()})
+        members, placed = combined(batch)
+        message = send(members)
         # An error lists only the first violations.
         return [
             f"{service} {operation} {case[1]} {case[2]:.40}: {alone:.200}"
-            for case in batch
-            if not (is_reported(message, case) or is_reported(alone := send(case[0]), case))
+            for case, in_batch in zip(batch, placed, strict=True)
+            if not (is_reported(message, in_batch) or is_reported(alone := send(case[0]), case))
         ]
 
     calls = list(batches(inputs))
