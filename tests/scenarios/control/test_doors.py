@@ -27,10 +27,10 @@ LONG_SEEDS = int(os.environ.get("DOOR_SEEDS", "20"))
 KINDS = ("rest", "http", "websocket")
 
 
-def seeds(usual: int) -> list:
-    """The seeds of every run, and `LONG_SEEDS` times as many for `--long`."""
-    more = range(usual, usual * LONG_SEEDS)
-    return [*range(usual), *(pytest.param(it, marks=pytest.mark.long) for it in more)]
+def seeds(weight: int) -> list:
+    """One seed for every run, and `weight` times `LONG_SEEDS` for `--long`."""
+    more = range(1, weight * LONG_SEEDS)
+    return [0, *(pytest.param(it, marks=pytest.mark.long) for it in more)]
 
 
 @pytest.fixture(scope="module")

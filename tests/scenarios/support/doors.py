@@ -45,6 +45,12 @@ def seen(answer: Answer) -> dict:
     return {"status": answer.status, "body": body} | {it: answer.headers[it] for it in shown}
 
 
+def final_status(stack: Stack) -> str:
+    """Waits for the stack's operation. Frequent looks would cost as much as the operation."""
+    ended = lambda: not (status := stack.status()).endswith("IN_PROGRESS") and status
+    return eventually(ended, within=120, what="the stack's operation", pause=0.2)
+
+
 class Doors:
     """Each door is a method that takes a definition, and an earlier one to start from if it
     updates. It returns the API's ID."""
@@ -71,14 +77,16 @@ class Doors:
         return self.run(Stack(self.node), "create_stack", self.template(definition))
 
     def stack_update(self, definition: dict, earlier: dict) -> str:
-        stack = Stack(self.node).create({"Resources": self.template(earlier)})
+        stack = Stack(self.node)
+        stack.send("create_stack", {"Resources": self.template(earlier)})
+        assert final_status(stack) == "CREATE_COMPLETE", stack.failures()
         return self.run(stack, "update_stack", self.template(definition))
 
     def run(self, stack: Stack, operation: str, resources: dict) -> str:
         stack.send(operation, {"Resources": resources}, DisableRollback=operation == "create_stack")
-        eventually(lambda: not stack.status().endswith("IN_PROGRESS"), within=120)
-        if stack.failures():
-            raise Rejected(stack.failures())
+        final_status(stack)
+        if failures := stack.failures():
+            raise Rejected(failures)
         return stack.ids()["Api"]
 
     def requests(self, api: str, keys: list[str]) -> dict:
