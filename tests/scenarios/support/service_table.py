@@ -4,6 +4,7 @@
 src/base/aws/client/services.rs says what the table means.
 """
 
+import functools
 import itertools
 import json
 import pathlib
@@ -12,7 +13,7 @@ import re
 import botocore
 import botocore.endpoint_provider
 import botocore.exceptions
-import botocore.session
+import botocore.loaders
 
 TABLE = pathlib.Path(__file__).parents[3] / "src/base/aws/client/services.json"
 #: Services whose models name only the JSON protocol, and which API Gateway calls by query. The
@@ -39,12 +40,34 @@ MORE = {
 }
 
 
+class Files(botocore.loaders.JSONFileLoader):
+    """Reads models without their shapes, which would take most of the time and the memory."""
+
+    def _load_file(self, full_path, open_method):
+        if not pathlib.Path(full_path).is_file():
+            return None
+        with open_method(full_path, "rb") as file:
+            content = json.load(file)
+        content.pop("shapes", None)
+        return content
+
+
+class Library(botocore.endpoint_provider.RuleSetStandardLibrary):
+    """The functions of endpoint rules. All services call these two with the same few arguments."""
+
+    def __init__(self, partitions):
+        super().__init__(partitions)
+        self.aws_partition = functools.cache(self.aws_partition)
+        self.convert_func_name = functools.cache(self.convert_func_name)
+
+
 class Models:
     """What botocore knows."""
 
     def __init__(self):
-        self.loader = botocore.session.get_session().get_component("data_loader")
+        self.loader = botocore.loaders.Loader(file_loader=Files())
         self.partitions = self.loader.load_data("partitions")
+        self.library = Library(self.partitions)
         self.names = self.loader.list_available_services("service-2")
 
     def service(self, name):
@@ -55,6 +78,7 @@ class Models:
         region in the scope of signatures. None where there is no such endpoint."""
         rules = self.loader.load_service_model(name, "endpoint-rule-set-1")
         provider = botocore.endpoint_provider.EndpointProvider(rules, self.partitions)
+        provider.ruleset.rule_lib = self.library
         known = rules["parameters"]
         constant = {name: value["default"] for name, value in known.items() if "default" in value}
 
@@ -91,10 +115,6 @@ def partitions(models):
         yield row, [region for region in partition["regions"] if not region.endswith("-global")]
 
 
-def filled(template, region, partition):
-    return template.format(**{**partition, "region": region})
-
-
 def templates(host, signing, region, partition):
     """All ways to write an endpoint with placeholders."""
     for suffix in ("dualstack", "suffix"):
@@ -113,7 +133,8 @@ def rules(name, option, found):
     usual = (USUAL[option].replace("{name}", name), "{region}")
 
     def missed(way, partition, regions):
-        said = lambda region: tuple(filled(text, region, partition) for text in way)
+        host, signing = (text.format(**partition, region="@") for text in way)
+        said = lambda region: (host.replace("@", region), signing.replace("@", region))
         return [region for region, known in regions.items() if said(region) != known]
 
     if not any(missed(usual, *one) for one in found):
