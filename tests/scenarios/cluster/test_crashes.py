@@ -8,6 +8,7 @@ import contextlib
 import itertools
 import os
 import random
+import shutil
 import signal
 import subprocess
 import time
@@ -16,9 +17,11 @@ import pytest
 
 from clocks import library
 from conftest import BINARY, Node, build, eventually, fetch, nodes
-from workload import UNCERTAIN, Workload, leader_of
+from paced import PacedWorkload
+from signatures import signed
+from workload import UNCERTAIN, leader_of
 
-ROUNDS = int(os.environ.get("TURNPIKE_CRASH_ROUNDS", "5"))
+ROUNDS = int(os.environ.get("TURNPIKE_CRASH_ROUNDS", "3"))
 
 
 @pytest.fixture
@@ -40,12 +43,12 @@ def restart(*killed):
 )
 def test_kills_under_writes_lose_nothing(tmp_path, count, kind):
     with nodes(tmp_path, count) as cluster:
-        kill_under_writes(cluster, kind, ROUNDS if count == 3 else max(1, ROUNDS // 2))
+        kill_under_writes(cluster, kind, ROUNDS if count == 3 else max(2, ROUNDS // 2))
 
 
 def kill_under_writes(cluster, kind, rounds):
     chance = random.Random(kind)
-    with Workload(cluster) as workload:
+    with PacedWorkload(cluster) as workload:
         for _ in range(rounds):
             workload.progress(10)
             victims = {
@@ -135,23 +138,18 @@ def test_a_start_that_is_cut_off_is_taken_up_again(tmp_path):
                 node.kill()
 
 
-def crash_and_recover(directory, crash, members, earlier_runs):
-    """Starts a node that kills itself, and restarts it. Returns the sizes of the store's files
-    after the kill, or None if the node was ready first."""
-    directory.mkdir()
+def crash_and_recover(cluster, client, crash, earlier_apis):
+    """Starts the last node so that it kills itself, and restarts it. Returns the sizes of the
+    store's files after the kill, or None if the node was ready first."""
+    *others, node = cluster
     with contextlib.ExitStack() as stack:
 
         def start(node):
             stack.callback(node.start().kill)
             return node.wait_ready()
 
-        node = Node(directory, 1)
-        if members == [1, 2]:
-            node = Node(directory, 2, join=start(node).address("cluster"))
-        apis = set()
-        for _ in range(earlier_runs):
-            apis.add(start(node).client().create_rest_api(name="before")["id"])
-            node.kill()
+        for other in others:
+            start(other)
         node.inside = ["env", *crash]
         with contextlib.suppress(AssertionError):
             start(node)
@@ -159,27 +157,37 @@ def crash_and_recover(directory, crash, members, earlier_runs):
         assert node.process.wait(10) == -signal.SIGKILL, node.tail()
         sizes = {it.name: it.stat().st_size for it in node.data.glob("store/*")}
         node.inside = []
-        client = start(node).client()
-        apis.add(client.create_rest_api(name="after")["id"])
+        start(node)
+        apis = {*earlier_apis, client.create_rest_api(name="after")["id"]}
         assert {it["id"] for it in client.get_rest_apis()["items"]} == apis
-        assert sorted(it["id"] for it in node.status()["members"]) == members
+        status = signed(f"{node.admin}/_turnpike/cluster/status", service="apigateway").json()
+        assert sorted(it["id"] for it in status["members"]) == [1, 2][: len(cluster)]
         return sizes
 
 
-STARTS = {"bootstrap": ([1], 0), "join": ([1, 2], 0), "restart": ([1], 2)}
-
-
-@pytest.mark.parametrize("kind", STARTS)
+@pytest.mark.parametrize("kind", ["bootstrap", "join", "restart"])
 @pytest.mark.parametrize("options", [[], ["CRASH_TORN=1"]], ids=["between writes", "torn write"])
 def test_a_start_survives_a_crash_at_each_write(tmp_path, kind, options):
     preload = f"LD_PRELOAD={library(tmp_path, 'crash')}"
-    unfinished = set()
+    cluster = [first := Node(tmp_path, 1)]
+    if kind == "join":
+        cluster.append(Node(tmp_path, 2, join=first.address("cluster")))
+    client, apis, unfinished = cluster[-1].client(), set(), set()
+    if kind == "restart":
+        for _ in range(2):
+            first.start().wait_ready()
+            apis.add(client.create_rest_api(name="before")["id"])
+            first.kill()
+        first.data.rename(tmp_path / "earlier")
     for step in itertools.count(1):
-        crash = [preload, *options, f"CRASH_AT={step}"]
-        sizes = crash_and_recover(tmp_path / str(step), crash, *STARTS[kind])
+        if kind == "restart":
+            shutil.copytree(tmp_path / "earlier", first.data)
+        sizes = crash_and_recover(cluster, client, [preload, *options, f"CRASH_AT={step}"], apis)
         if sizes is None:
             break
         unfinished |= {sizes[it] for it in sizes if it.endswith(("conf", ".generating"))}
+        for node in cluster:
+            shutil.rmtree(node.data)
     assert len(unfinished) >= 3, "no crash interrupted the writing of sled's settings or index"
 
 

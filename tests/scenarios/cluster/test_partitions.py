@@ -16,8 +16,9 @@ import pytest
 from conftest import build, eventually, fetch, replace
 from identities import arn, user
 from networks import healed
-from plans import Load, day, keyed_api, make_key, make_plan, used
-from workload import UNCERTAIN, Workload, leader_of
+from paced import PacedLoad, PacedWorkload
+from plans import day, keyed_api, make_key, make_plan, used
+from workload import UNCERTAIN, leader_of
 
 ROUNDS = int(os.environ.get("TURNPIKE_CRASH_ROUNDS", "5"))
 MOCK = {"type": "MOCK", "requestTemplates": {"application/json": '{"statusCode": 200}'}}
@@ -52,7 +53,7 @@ def works(node):
 
 def test_a_leader_that_is_cut_off_is_replaced_and_goes_on_serving(network, cluster):
     api = deploy(cluster[0])
-    with Workload(cluster) as workload:
+    with PacedWorkload(cluster) as workload:
         workload.progress(5)
         leader = leader_of(cluster)
         others = [node for node in cluster if node is not leader]
@@ -75,7 +76,7 @@ def test_a_leader_that_is_cut_off_is_replaced_and_goes_on_serving(network, clust
 def test_ways_that_come_and_go_lose_nothing(network, cluster):
     chance = random.Random(7)
     api = deploy(cluster[0])
-    with Workload(cluster) as workload:
+    with PacedWorkload(cluster) as workload:
         for _ in range(ROUNDS):
             with healed(network):
                 # One of the two: with both there may be no majority left.
@@ -90,7 +91,7 @@ def test_ways_that_come_and_go_lose_nothing(network, cluster):
 
 
 def test_a_leader_that_stands_still_is_replaced(cluster):
-    with Workload(cluster) as workload:
+    with PacedWorkload(cluster) as workload:
         for _ in range(min(ROUNDS, 3)):
             workload.progress(5)
             leader = leader_of(cluster)
@@ -127,7 +128,7 @@ def test_a_node_that_is_cut_off_lets_in_nobody_who_may_be_deleted(network, clust
 
 
 def test_a_node_that_is_cut_off_spends_no_more_of_a_quota_than_it_holds(cluster, network):
-    quota = 3000
+    quota = 1000
     client = cluster[0].client()
     api, _ = keyed_api(cluster[0])
     plan = make_plan(client, api, quota=day(quota))
@@ -135,8 +136,8 @@ def test_a_node_that_is_cut_off_spends_no_more_of_a_quota_than_it_holds(cluster,
     alone, others = cluster[2], cluster[:2]
     url = lambda node: node.url(api, "prod", "/pets")
     with (
-        Load([url(node) for node in others], value, clients=2) as load,
-        Load([url(alone)], value, clients=2) as cut,
+        PacedLoad([url(node) for node in others], value, clients=2) as load,
+        PacedLoad([url(alone)], value, clients=2) as cut,
     ):
         eventually(lambda: load.allowed + cut.allowed > quota / 10, what="some use")
         with healed(network):
@@ -165,7 +166,7 @@ def test_a_node_that_is_cut_off_spends_no_more_of_a_quota_than_it_holds(cluster,
     client.update_usage(usagePlanId=plan, keyId=key, patchOperations=replace("/remaining", "1000"))
     with healed(network):
         network.isolate(alone, cluster)
-        with Load([url(alone)], value, clients=1) as load:
+        with PacedLoad([url(alone)], value, clients=1) as load:
             eventually(
                 lambda: load.allowed > 30,
                 within=90,

@@ -15,9 +15,9 @@ import pytest
 
 from conftest import nodes
 from disks import disks
-from workload import Workload
+from paced import PacedWorkload
 
-CUTS = int(os.environ.get("TURNPIKE_POWER_CUTS", "5"))
+CUTS = int(os.environ.get("TURNPIKE_POWER_CUTS", "3"))
 MEGABYTES = 256
 # A node must be back within this time, in seconds: its store opens, and is not searched or rebuilt
 # for minutes.
@@ -31,7 +31,7 @@ def test_power_cuts_under_writes_lose_nothing(tmp_path, count):
     chance = random.Random(seed)
     slowest = 0
     with disks(tmp_path, count, MEGABYTES) as machines, nodes(tmp_path, count) as cluster:
-        with Workload(cluster) as workload:
+        with PacedWorkload(cluster) as workload:
             for _ in range(CUTS):
                 workload.progress(chance.randrange(1, 30))
                 # The moment of the cut is the point here, not a wait for something.

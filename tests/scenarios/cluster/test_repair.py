@@ -9,7 +9,8 @@ import time
 import pytest
 
 from conftest import eventually, nodes
-from workload import Workload, grow_log
+from paced import PacedWorkload
+from workload import grow_log
 
 # A start must be over within this time, in seconds, however the store is damaged.
 DEADLINE = 30
@@ -59,7 +60,7 @@ def members(node):
 def test_a_damaged_node_comes_back_as_a_new_one(tmp_path, damage):
     with nodes(tmp_path, 3) as cluster:
         first, second, third = cluster
-        with Workload(cluster) as workload:
+        with PacedWorkload(cluster) as workload:
             workload.progress(40)
             # The first node: what it was started with, --bootstrap, must not begin another cluster
             # afterwards.
@@ -139,7 +140,7 @@ def test_a_damaged_snapshot_is_found_at_the_start(tmp_path):
         first, second, third = cluster
         snapshot = first.data / "snapshot"
         grow_log(cluster, first)
-        with Workload(cluster) as workload:
+        with PacedWorkload(cluster) as workload:
             workload.progress(10)
             first.kill()
             # The first bytes name the format, and have errors of their own.
@@ -162,7 +163,7 @@ def test_a_node_does_not_start_on_an_older_copy_of_its_data(tmp_path):
         copy = tmp_path / "copy"
         shutil.copytree(third.data, copy)
         third.start().wait_ready()
-        with Workload(cluster) as workload:
+        with PacedWorkload(cluster) as workload:
             workload.progress(20)
         assert third.stop() == 0
         third.data.rename(tmp_path / "newest")

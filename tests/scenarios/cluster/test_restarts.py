@@ -175,7 +175,7 @@ class Changes(Threads):
         self.threads = [threading.Thread(target=self.run, args=(client, api))]
 
     def run(self, client, api):
-        while not self.over.wait(0.1):
+        while not self.over.wait(0.25):
             try:
                 client.create_deployment(restApiId=api, stageName="prod")
                 self.count += 1
@@ -192,8 +192,8 @@ def upstream(name, cluster, port):
         proxy_http_version 1.1; {forward} proxy_pass http://{name}; }} }}"""
 
 
-@pytest.mark.parametrize("rounds", [1, pytest.param(3, marks=pytest.mark.long)])
-def test_a_rolling_restart_behind_nginx_fails_no_request_and_no_change(tmp_path, rounds):
+@pytest.mark.parametrize("rounds, pause", [(1, 0.1), pytest.param(3, 0.02, marks=pytest.mark.long)])
+def test_a_rolling_restart_behind_nginx_fails_no_request_and_no_change(tmp_path, rounds, pause):
     with nodes(tmp_path, 3) as cluster, started_targets() as start:
         (target,) = start(ok)
         paths = forwarding(target.address, KEYED)
@@ -210,7 +210,7 @@ def test_a_rolling_restart_behind_nginx_fails_no_request_and_no_change(tmp_path,
         with (
             running_nginx(tmp_path, settings, front.ports["admin"]),
             Callers(
-                front.url(api, "prod", "/x"), ["POST"] * 8, headers={"X-API-Key": key}
+                front.url(api, "prod", "/x"), ["POST"] * 8, pause, headers={"X-API-Key": key}
             ) as callers,
             Changes(front.client(), api) as changes,
         ):

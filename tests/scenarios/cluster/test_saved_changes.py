@@ -11,6 +11,7 @@ from conftest import Node, eventually, fetch, nodes, replace, serve
 from http_apis import HttpApi, url
 from integrations import mock
 from links import distant_nodes, relay_to
+from paced import PacedLoad
 from plans import Load, day, keyed_api, make_key, make_plan
 from portals import Portal
 from sockets import signed
@@ -95,7 +96,9 @@ def test_updates_of_the_usage_reject_no_caller(cluster):
     api, _ = keyed_api(cluster[0])
     plan = make_plan(client, api, quota=day(1_000_000))
     key, value = make_key(client, plan)
-    with Load([node.url(api, "prod", "/pets") for node in cluster], value, clients=1) as load:
+    # The pause is shorter than a round trip, so each step of an update meets requests.
+    urls = [node.url(api, "prod", "/pets") for node in cluster]
+    with PacedLoad(urls, value, clients=1, pause=0.06) as load:
         eventually(lambda: load.allowed > 100)
         for _ in range(20):
             patch = replace("/remaining", "500000")

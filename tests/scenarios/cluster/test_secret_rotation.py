@@ -85,7 +85,7 @@ class Traffic(Threads):
 
     def run(self):
         for turn in itertools.count():
-            if self.over.wait(0.1):
+            if self.over.wait(0.4):
                 return
             with self.lock:
                 writer, reader = (self.serving[(turn + n) % len(self.serving)] for n in (0, 1))

@@ -6,11 +6,12 @@ import re
 import pytest
 
 from conftest import Node, build, eventually
+from paced import PacedWorkload
 from relay import Relay
-from workload import Workload, incompressible
+from workload import incompressible
 
-# Size of one change, and number of changes while the answers are kept back.
-SIZE, CHANGES = 400_000, 200
+# Size of one change, in bytes.
+SIZE = 400_000
 
 
 @pytest.fixture
@@ -43,27 +44,31 @@ def resident(node):
         return int(re.search(r"VmRSS:\s+(\d+) kB", status.read()).group(1)) * 1024
 
 
-def test_nobody_waits_for_a_slow_voter_or_keeps_much_for_it(cluster):
+# The changes must far exceed the 24 MiB to which a log grows before it is truncated.
+@pytest.mark.parametrize(
+    "warm_up, changes", [(70, 130), pytest.param(200, 200, marks=pytest.mark.long)]
+)
+def test_nobody_waits_for_a_slow_voter_or_keeps_much_for_it(cluster, warm_up, changes):
     (first, second, third), relay = cluster
     client = first.client()
     api, resource = build(client, None, integration={"type": "MOCK"})
     place = {"restApiId": api, "resourceId": resource, "httpMethod": "GET", "type": "MOCK"}
 
-    def change():
+    def change(count):
         """Changes a document again and again: only the log grows."""
-        for _ in range(CHANGES):
+        for _ in range(count):
             template = {"application/json": incompressible(SIZE)}
             client.put_integration(**place, requestTemplates=template)
 
-    change()
+    change(warm_up)
     before = resident(first)
     with relay.held():
         # Not one answer of the third node arrives until all of this is committed.
-        change()
+        change(changes)
         grown = resident(first) - before
-    print(f"grown by {grown >> 20} MiB for {CHANGES * SIZE >> 20} MiB of changes")
-    assert grown < CHANGES * SIZE / 2
-    with Workload([first, second, third]) as workload:
+    print(f"grown by {grown >> 20} MiB for {changes * SIZE >> 20} MiB of changes")
+    assert grown < changes * SIZE / 2
+    with PacedWorkload([first, second, third]) as workload:
         workload.progress(20)
     for node in (first, second, third):
         workload.check(node)
