@@ -11,11 +11,6 @@ import browser as browsers
 from conftest import Node, build, eventually, fetch, nodes
 from consoles import Tab, Visitor, words
 
-#: Without a new frame and a spare process for each page, a browser uses much less CPU.
-CHEAP = (
-    "--disable-features=RenderDocument,BackForwardCache,SpareRendererForSitePerProcess,"
-    "WebUIOmniboxPopup,WebUIOmniboxAimPopup"
-)
 UUID = "0b1e7c52-4a4f-4a7e-9a55-3f6f2c1d9e01"
 SHORT = "Jx9-Kg_0IAMEVbw="
 
@@ -43,7 +38,7 @@ def test_a_chart_is_read_updated_and_zoomed(
 ) -> None:
     if not browsers.program():
         pytest.skip("there is no browser here (Debian: chromium)")
-    with browsers.Browser(tmp_path_factory.mktemp("browser"), CHEAP) as browser:
+    with browsers.Browser(tmp_path_factory.mktemp("browser")) as browser:
         tab = Tab(browser, node.admin).sign_in()
         tab.go(f"/restapis/{api}/stages/prod/monitor?minutes=15")
         tab.sees("Requests per minute")

@@ -24,6 +24,11 @@ FLAGS = [
     "--disable-background-networking",
     "--disable-sync",
     "--disable-extensions",
+    # Even a headless browser draws its tabs and its toolbar, except in a kiosk.
+    "--kiosk",
+    # Without a new frame, a spare process and the address bar's own pages, a page costs much less.
+    "--disable-features=RenderDocument,BackForwardCache,SpareRendererForSitePerProcess,"
+    "WebUIOmniboxPopup,WebUIOmniboxAimPopup",
 ]
 # It calls nobody but the scenario.
 LOOPBACK = "--host-resolver-rules=MAP * 127.0.0.1"
