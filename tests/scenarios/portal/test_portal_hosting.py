@@ -339,11 +339,20 @@ def test_logos_and_colors_are_checked(site: Node, create) -> None:
     assert "immutable" in style.headers["Cache-Control"]
 
 
-def test_pages_stay_small_with_500_endpoints(site: Node, create) -> None:
+# The creation of a page reads the whole deployment of its API.
+@pytest.mark.parametrize("per_api", [50, pytest.param(500, marks=pytest.mark.long)])
+def test_pages_stay_small_with_500_endpoints(site: Node, create, per_api: int) -> None:
     paths = [f"/things{number}" for number in range(500)]
-    api = deploy(site, {path: {"description": "Lists things. " * 50} for path in paths})
-    products = [Product(site.client("apigatewayv2"), f"Part {number}") for number in range(13)]
-    pages = [products[at // 40].endpoint(api, "live", "GET", it) for at, it in enumerate(paths)]
+    operation, client = {"description": "Lists things. " * 50}, site.client("apigatewayv2")
+    apis = [
+        deploy(site, dict.fromkeys(paths[at : at + per_api], operation))
+        for at in range(0, 500, per_api)
+    ]
+    products = [Product(client, f"Part {number}") for number in range(13)]
+    pages = [
+        products[at // 40].endpoint(apis[at // per_api], "live", "GET", it)
+        for at, it in enumerate(paths)
+    ]
     portal = create(*products).publish()
     assert problem(portal) == "PUBLISHED"
     for path in ["/", products[0].path, pages[-1], "/search?q=things"]:
