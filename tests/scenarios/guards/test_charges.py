@@ -33,6 +33,9 @@ from waiting import (
 
 MIB = 1 << 20
 LONG = 2 * MIB
+#: Most of a stream's window, but less than `SAMPLE` in `http2/windows.rs`. With more, a slow round
+#: trip makes the node reserve up to 8 MiB for larger windows, which these peers would never fill.
+UNREAD = 100_000
 CHUNKED = "Transfer-Encoding: chunked"
 LONG_FIELD = ("x-long", "a" * 9000)
 MANY_FIELDS = [(f"x{number}", "") for number in range(1000)]
@@ -178,7 +181,7 @@ STATES = {
     "http2 partial body": State(5, 0, http2("http", part(2))),
     "http2 partial large body": State(2, 0, http2("http", part(100_000))),
     "http2 authorizer": State(3, 60, http2("authorizer", whole(2))),
-    "http2 authorizer with body": State(2, 40, http2("authorizer", part(120_000))),
+    "http2 authorizer with body": State(2, 40, http2("authorizer", part(UNREAD))),
     "http2 tiny frames": State(10, 10, http2("authorizer", tiny(5000), streams=1)),
     "http2 tiny frames with filler": State(
         10, 10, http2("authorizer", tiny(200, FILLER), streams=1)
@@ -203,7 +206,7 @@ STATES = {
     ),
     "http2 silent backend, long head": State(3, 60, http2("http", whole(2), LONG_FIELD)),
     "http2 silent backend, many fields": State(1, 20, http2("http2", whole(2), *MANY_FIELDS[:300])),
-    "http2 deaf backend": State(2, 40, http2("http2", part(120_000), STREAMED), DEAF),
+    "http2 deaf backend": State(2, 40, http2("http2", part(UNREAD), STREAMED), DEAF),
     "http2 closed window, short responses": State(
         8, 0, http2("missing", whole(2), streams=128, window=0)
     ),
@@ -219,10 +222,10 @@ STATES = {
         5, 100, http2("grpc", part(100_000), GRPC), streams(part(100_000), GRPC)
     ),
     "grpc deaf backend": State(
-        2, 40, http2("grpc", part(120_000), GRPC), streams(part(9), GRPC, reads=False)
+        2, 40, http2("grpc", part(UNREAD), GRPC), streams(part(9), GRPC, reads=False)
     ),
     "grpc deaf caller": State(
-        2, 40, http2("grpc", part(9), GRPC, window=0), streams(part(120_000), GRPC)
+        2, 40, http2("grpc", part(9), GRPC, window=0), streams(part(UNREAD), GRPC)
     ),
     "grpc backend's frames with filler": State(
         2, 40, http2("grpc", part(9), GRPC, window=0), streams(tiny(30, FILLER), GRPC)
@@ -331,6 +334,7 @@ CROWDS = {
 }
 
 
+@pytest.mark.parametrize("divisor", [4, pytest.param(1, marks=pytest.mark.long)])
 @pytest.mark.parametrize(
     "name",
     [
@@ -339,8 +343,9 @@ CROWDS = {
         *(pytest.param(it, marks=pytest.mark.long) for it in ("http2", "connections")),
     ],
 )
-def test_a_node_of_one_gibibyte_holds_thousands_of_requests_of_one_address(rig, name):
+def test_a_node_of_one_gibibyte_holds_thousands_of_requests_of_one_address(rig, name, divisor):
     total, batch = CROWDS[name]
+    total //= divisor
     rig.reset(batch.backend)
     denied = rig.denied()
     while rig.requests < total:
@@ -348,6 +353,9 @@ def test_a_node_of_one_gibibyte_holds_thousands_of_requests_of_one_address(rig, 
     print(f"{name}: {heap(rig) / MIB:.0f} MiB allocated, {rig.charged() / MIB:.0f} charged")
     assert rig.denied() == denied
     assert rig.charged() > total * 10_000
+    # The whole crowd fits into the share of an address that is alone.
+    budget = float(rig.node.figures()['turnpike_peer_memory_budget_bytes{peers="callers"}'])
+    assert rig.charged() * divisor <= budget * 3 / 4
 
 
 @pytest.mark.parametrize("frames", [500, pytest.param(25_000, marks=pytest.mark.long)])
