@@ -21,7 +21,6 @@ WAVES = {
         outages.dead_backend,
         outages.backend_with_errors,
         outages.hanging_backend,
-        outages.callers_who_give_up,
         outages.bad_deployment,
         outages.dead_websocket_backend,
         outages.dead_target,
@@ -31,6 +30,8 @@ WAVES = {
         outages.expiring_client_certificate,
         outages.misspelled_tag,
     ],
+    # Its alert takes two minutes, for which the callers of other faults would have to go on.
+    "impatient callers": [outages.callers_who_give_up],
     "budgets": [outages.full_catalog, outages.full_memory, outages.few_files],
     "overload": [outages.overload],
     "disk": [outages.full_disk],
