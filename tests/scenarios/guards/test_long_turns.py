@@ -8,8 +8,10 @@ the result depends little on the machine and its load.
 import base64
 import concurrent.futures
 import contextlib
+import functools
 import gzip
 import http.client
+import itertools
 import json
 import pathlib
 import random
@@ -28,6 +30,8 @@ from portals import Portal
 
 #: The longest acceptable turn, in plain requests. Copying a body of 10 MiB takes about half of it.
 LIMIT = 150
+#: Seconds between the plain requests that accompany an input.
+PAUSE = 0.005
 MIB = 1 << 20
 ANY = "x-amazon-apigateway-any-method"
 LIST = {"type": "array", "uniqueItems": True, "items": {"required": ["id"]}}
@@ -38,6 +42,7 @@ def noise(letters, length):
     return "".join(dice.choices(letters, k=length))
 
 
+@functools.cache
 def items(length):
     return json.dumps([{"id": n, "name": "é"} for n in range(length // 34)]).encode()
 
@@ -97,9 +102,15 @@ class Gateway:
     def longest_turn(self, action):
         """Returns the action's result, and the longest turn meanwhile in plain requests."""
         with concurrent.futures.ThreadPoolExecutor() as pool:
-            result, longest = pool.submit(action), self.probe()
-            while not result.done():
-                longest = max(longest, self.probe())
+            readings, result = [self.cpu()], pool.submit(action)
+            while True:
+                self.probe()
+                readings.append(self.cpu())
+                if result.done():
+                    break
+                # The pause counts toward the next request, so that no work goes unmeasured.
+                concurrent.futures.wait([result], PAUSE)
+            longest = max(after - before for before, after in itertools.pairwise(readings))
             return result.result(), longest / self.unit
 
 

@@ -1,5 +1,6 @@
 """What users may do: each operation needs its own permission, and no other."""
 
+import functools
 import json
 import pathlib
 import re
@@ -114,7 +115,7 @@ def needs(service, operation):
 def test_each_operation_needs_its_own_permission(node, iam, service):
     model = botocore.session.get_session().get_service_model(service)
     name = f"of-{service}"
-    served, wrong = 0, []
+    served, wrong = [], []
     with user(iam, name, statement("sts:GetCallerIdentity")) as credentials:
         client = node.client(service, parameter_validation=False, **credentials)
         allow = lambda *allowed: iam.put_user_policy(
@@ -122,18 +123,17 @@ def test_each_operation_needs_its_own_permission(node, iam, service):
         )
         for operation in map(model.operation_model, model.operation_names):
             parameters, needed = needs(service, operation)
-            call = lambda: client._make_api_call(operation.name, parameters)
-            allow("sts:GetCallerIdentity")
+            call = functools.partial(client._make_api_call, operation.name, parameters)
             refused = denied(call)
-            if refused is None and is_unserved(call):
-                continue
-            served += 1
+            if refused is not None or not is_unserved(call):
+                served.append((operation, call, needed, refused))
+        for operation, call, needed, refused in served:
             allow(*needed.split())
             still = denied(call)
             if (refused, still) != (needed, None):
                 wrong.append((operation.name, needed, refused, still))
     assert not wrong
-    assert served > {"apigateway": 123, "apigatewayv2": 102, "lambda": 44}[service]
+    assert len(served) > {"apigateway": 123, "apigatewayv2": 102, "lambda": 44}[service]
 
 
 def is_unserved(call):

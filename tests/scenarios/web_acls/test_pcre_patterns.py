@@ -41,11 +41,12 @@ def rejection(one):
 
 
 @pytest.mark.skipif(not LIBRARY.exists(), reason="tests/fetch-tools has not installed libpcre")
+@pytest.mark.parametrize("count", [150, pytest.param(400, marks=pytest.mark.long)])
 @pytest.mark.parametrize("is_utf", [False, True])
-def test_random_patterns_match_as_in_libpcre(one, backend, rejection, is_utf):
+def test_random_patterns_match_as_in_libpcre(one, backend, rejection, is_utf, count):
     dice, library = random.Random(is_utf), pcre.Library(LIBRARY)
     atoms = pcre.ATOMS + is_utf * r" é É \pL \P{Lu} [^é-ü]"
-    patterns = [*KNOWN, *(pcre.pattern(dice, atoms) for _ in range(400))]
+    patterns = [*KNOWN, *(pcre.pattern(dice, atoms) for _ in range(count))]
     # A character above 255 selects UTF-8 mode.
     patterns = [is_utf * r"\x{100}|" + it for it in patterns if it.strip()]
     texts = [*KNOWN.values(), *(pcre.text(dice) for _ in range(100))]
