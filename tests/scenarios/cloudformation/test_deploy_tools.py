@@ -26,6 +26,8 @@ SETTINGS = {
     "AWS_DEFAULT_REGION": "us-east-1",
     # Its linter of templates takes seven seconds a run.
     "CDK_VALIDATION": "false",
+    # Node.js would compile tens of megabytes of scripts for each command.
+    "NODE_COMPILE_CACHE": f"{TOOLS}/node-cache",
     "NODE_PATH": f"{TOOLS}/deploy/node_modules",
     "PATH": f"{TOOLS}/deploy/node_modules/.bin:{os.environ['PATH']}",
     # No tool calls anybody but the node.
@@ -34,8 +36,12 @@ SETTINGS = {
     "CDK_DISABLE_VERSION_CHECK": "true",
     "SAM_CLI_TELEMETRY": "0",
     "SLS_NOTIFICATIONS_MODE": "off",
+    # The first command in each home directory would compile the schema of configurations.
+    "SLS_SCHEMA_CACHE_BASE_DIR": f"{TOOLS}/node-cache",
     "SLS_TELEMETRY_DISABLED": "1",
 }
+# Makes the CDK use the previous command's templates, instead of running the app again.
+SYNTHESIZED = "--app cdk.out"
 
 
 def exported(script: str) -> dict[str, str]:
@@ -131,7 +137,7 @@ def test_cdk(node: Node) -> None:
     assert greetings(node, "by-cdk") == ["hello, cdk"] * 2
     project.change_code("hello", "welcome")
     assert "[~] AWS::Lambda::Function" in project.run("diff")
-    project.run(deploy)
+    project.run(f"{deploy} {SYNTHESIZED}")
     assert greetings(node, "by-cdk") == ["welcome, cdk"] * 2
 
     node.client("logs").create_log_group(logGroupName="taken")
@@ -139,7 +145,7 @@ def test_cdk(node: Node) -> None:
     assert "already exists" in project.run(f"{deploy} --context logGroup=taken", status=1)
     assert stacks(node)["by-cdk"]["StackStatus"] == "UPDATE_ROLLBACK_COMPLETE"
     assert greetings(node, "by-cdk") == ["welcome, cdk"] * 2
-    project.run("destroy --force")
+    project.run(f"destroy --force {SYNTHESIZED}")
     assert leftovers(node) == ["CDKToolkit"]
 
 
