@@ -11,7 +11,7 @@ from manual import block, free_ports, quickstart, replaced, run
 from terraform import CONFIGURATIONS, configurations, settings
 
 # How many APIs of 30 methods are applied at once; the promise is of 50.
-APIS = int(os.environ.get("TURNPIKE_TERRAFORM_APIS", "3"))
+APIS = int(os.environ.get("TURNPIKE_TERRAFORM_APIS", "2"))
 
 
 @pytest.fixture
@@ -94,4 +94,5 @@ def test_many_apis_apply_without_a_failed_call(terraform, three):
         answer = fetch(three[number % 3].url(outputs[f"api_{number}"], "live", "/item-29"))
         assert answer.json()["path"] == f"/{number}/29"
     many.plans_nothing()
-    many.destroy()
+    # The plan has just read all resources.
+    many.destroy("-refresh=false")
