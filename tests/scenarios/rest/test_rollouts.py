@@ -15,6 +15,8 @@ from integrations import mock
 from workload import Threads, leader_of
 
 QUICK = {"--hold": "1s", "--interval": "1s", "--min-requests": "30"}
+# Seconds between two looks at a rollout, each of which starts a process.
+POLL = 0.5
 # What the canary does is a stage variable's affair, which it alone has.
 STATUS = """#set($now = "$context.requestTimeEpoch"){"statusCode":
 #if($stageVariables.mode == "fail") 500
@@ -34,12 +36,11 @@ class Callers(Threads):
         self.threads = [threading.Thread(target=self.call, args=(url,)) for url in self.urls]
 
     def call(self, url):
-        while not self.over.is_set():
+        while not self.over.wait(0.05):
             try:
                 self.statuses.add(fetch(url).status)
             except OSError:
                 self.statuses.add("down")
-                self.over.wait(0.02)
 
 
 class Stage:
@@ -86,7 +87,7 @@ class Stage:
     def ends(self):
         """Waits until the rollout is over."""
         over = lambda: (found := self.rollout())["state"] not in ("running", "paused") and found
-        return eventually(over, within=90, what="the end of the rollout")
+        return eventually(over, within=90, what="the end of the rollout", pause=POLL)
 
 
 def actions(rollout):
@@ -173,7 +174,7 @@ def test_the_console_marks_the_figure_that_is_worse(stage):
     plan = {"steps": "50", "hold": "2s", "onFailure": "pause", "watch": "context.a, context.b:+1"}
     assert visitor.submit(f"{page}?do=start", **plan, minRequests="30").status == 200
     with Callers(stage.nodes, stage.api):
-        eventually(lambda: stage.rollout()["state"] == "paused", what="the verdict")
+        eventually(lambda: stage.rollout()["state"] == "paused", what="the verdict", pause=POLL)
     shown = visitor.page(page)
     assert '<mark class="badge bad" title="worse">' in shown
     assert "GET /c" in text_of(shown) and "lost route" in text_of(shown)
@@ -183,7 +184,7 @@ def test_the_console_marks_the_figure_that_is_worse(stage):
 def test_a_canary_without_requests_keeps_its_share(stage):
     stage.start("--steps", "50")
     held = lambda: stage.rollout()["decisions"][-1]["action"] == "held"
-    eventually(held, what="the note that there is not enough yet")
+    eventually(held, what="the note that there is not enough yet", pause=POLL)
     assert stage.shown()["canarySettings"]["percentTraffic"] == 50
 
 
@@ -361,7 +362,7 @@ def test_a_failing_background_job_is_counted_and_logged_once(stage):
     before = failures()
     stage.start("--hold", "1h", "--webhook", f"http://127.0.0.1:{free_port()}/")
     stage.canary("promote")
-    eventually(lambda: failures() >= before + 2, what="two failed attempts")
+    eventually(lambda: failures() >= before + 2, what="two failed attempts", pause=1)
     logs = [pathlib.Path(f"{node.data}.log").read_text().splitlines() for node in stage.nodes]
     is_warning = lambda line: stage.api in line and "failed to call a rollout's webhook" in line
     assert max(sum(map(is_warning, log)) for log in logs) == 1
@@ -393,7 +394,7 @@ def test_a_rollout_survives_the_kill_of_the_leader_at_each_step(tmp_path, backen
                 leader = leader_of(cluster)
                 other = (cluster.index(leader) + 1) % 3
                 reached = lambda: any(percent == share for _, percent in log(other))
-                eventually(reached, within=60, what=f"a share of {share} percent")
+                eventually(reached, within=60, what=f"a share of {share} percent", pause=POLL)
                 leader.kill()
                 leader_of(cluster)
                 leader.start().wait_ready()
