@@ -105,7 +105,7 @@ class Load(Threads):
             with self.lock:
                 self.answers[name, status] += 1
             # Often enough to meet every moment of a replacement, and no more: nodes have to start.
-            time.sleep(0.06)
+            time.sleep(0.02)
 
 
 class Changes(Threads):
@@ -133,7 +133,7 @@ class Changes(Threads):
         self.call("delete_rest_api", restApiId=made)
 
     def run(self):
-        while not self.over.wait(0.2):
+        while not self.over.wait(0.02):
             try:
                 self.change(str(self.rounds))
             except (*UNCERTAIN, OSError, AssertionError) as error:
