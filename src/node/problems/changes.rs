@@ -66,9 +66,36 @@ pub(crate) fn later(
     audited: Option<RecentChange>,
 ) -> Option<RecentChange> {
     match (own, audited) {
-        (Some(own), Some(audited)) if own.at == audited.at => {
+        (Some(own), Some(audited)) if is_one_change(&own, &audited) => {
             Some(RecentChange { by: audited.by.or(own.by), ..own })
         }
         (own, audited) => own.into_iter().chain(audited).max_by_key(|change| change.at),
+    }
+}
+
+/// The audit trail records a call when it returns. For a deployment, that is after all nodes serve it.
+fn is_one_change(own: &RecentChange, audited: &RecentChange) -> bool {
+    const DEPLOYING_SECONDS: i64 = 5;
+    let longest = if audited.what.starts_with("CreateDeployment ") { DEPLOYING_SECONDS } else { 0 };
+    (0..=longest).contains(&(audited.at - own.at))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_deployment_and_its_call_are_one_change() {
+        let change = |at, what: &str| Some(RecentChange { at, what: what.to_owned(), by: None });
+        let own = "deployment d went live";
+        for (at, call, shown) in [
+            (100, "UpdateStage on a", own),
+            (101, "UpdateStage on a", "UpdateStage on a"),
+            (101, "CreateDeployment on a", own),
+            (160, "CreateDeployment on a", "CreateDeployment on a"),
+        ] {
+            let found = later(change(100, own), change(at, call)).map(|found| found.what);
+            assert_eq!(found.as_deref(), Some(shown));
+        }
     }
 }
