@@ -80,10 +80,12 @@ impl Format {
         let with_copies = |length: usize, tree: usize| COPIES * (length + tree);
         Ok(match self {
             Self::FormWithTemplate => {
+                // The limit comes first, because the search reads every name.
+                let cost = Self::Form.cost(head, body)?;
                 let forms = [head.query.as_str(), str::from_utf8(body).unwrap_or_default()];
                 let has = |name| forms.iter().any(|form| query::last(form, name).is_some());
                 let has_template = has("TemplateBody") || has("TemplateURL");
-                Self::Form.cost(head, body)? + if has_template { TEMPLATE } else { 0 }
+                cost + if has_template { TEMPLATE } else { 0 }
             }
             _ if body.is_empty() => 0,
             Self::Opaque => 0,
