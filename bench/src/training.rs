@@ -41,7 +41,7 @@ pub(crate) struct Options {
     // A signature is valid for five minutes.
     #[arg(long, default_value_t = 70, value_parser = clap::value_parser!(u64).range(1..=200))]
     seconds: u64,
-    /// The rates of all kinds of requests, in percent of the usual ones
+    /// The rates of all kinds of requests and the number of callers, in percent of the usual ones
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=1000))]
     percent: u32,
 }
@@ -52,6 +52,7 @@ struct Lesson(&'static str, u32, bool, Call);
 /// The cluster and its APIs.
 struct School<'a> {
     fixture: &'a Fixture,
+    callers: u32,
     others: Vec<(Node, Listeners)>,
     site: Site,
     shop: Api,
@@ -64,7 +65,7 @@ struct School<'a> {
 /// Runs the load, and stops the nodes in order. Fails if a kind of request was not served as intended.
 pub(crate) async fn run(options: Options) -> anyhow::Result<()> {
     let fixture = Fixture::start(options.common.turnpike.as_deref()).await?;
-    let school = Box::pin(School::open(&fixture)).await?;
+    let school = Box::pin(School::open(&fixture, CALLERS * options.percent / 100)).await?;
     let (lessons, cores) = (school.lessons().await?, &fixture.cores.load);
     output::remark(&format!("training for {} s", options.seconds));
     let teach = async |Lesson(name, rate, is_served, call): &Lesson| {
@@ -91,7 +92,7 @@ pub(crate) async fn run(options: Options) -> anyhow::Result<()> {
 }
 
 impl<'a> School<'a> {
-    async fn open(fixture: &'a Fixture) -> anyhow::Result<School<'a>> {
+    async fn open(fixture: &'a Fixture, callers: u32) -> anyhow::Result<School<'a>> {
         let site = fixture.site_for(Kind::Plain, &fixture.program, Settings::Usual).await?;
         let mut others = Vec::new();
         for number in [2, 3] {
@@ -116,12 +117,12 @@ impl<'a> School<'a> {
             "quota": { "limit": 5_000_000, "period": "DAY" },
         });
         let plan = admin.call(Method::POST, "/usageplans", plan).await?;
-        keys::import(admin, 0..CALLERS, &[crate::gateway::admin::text(&plan, "id")?]).await?;
+        keys::import(admin, 0..callers, &[crate::gateway::admin::text(&plan, "id")?]).await?;
         let service = http_api::transparent(admin, fixture.upstream.address).await?;
         let sizes = fixture.directory.path().join("sizes");
         let size = |at: u32| format!("{}\n", 1.025_f64.powi((at * 7 % 300) as i32) as u32 * 15);
         output::save(&sizes, &String::from_iter((0..300).map(size)))?;
-        Ok(School { fixture, others, site, shop, service, sizes, _backends: [grpc, echo] })
+        Ok(School { fixture, callers, others, site, shop, service, sizes, _backends: [grpc, echo] })
     }
 
     /// Sends a call as a browser does, to all nodes.
@@ -144,7 +145,7 @@ impl<'a> School<'a> {
         let shop = |kind, path: &str| to(kind, &self.shop, path);
         let service = |kind, path: &str| to(kind, &self.service, path);
         let from = |kind, call| {
-            anyhow::Ok(Call { callers: Some(fixture.callers(kind, CALLERS)?), ..call })
+            anyhow::Ok(Call { callers: Some(fixture.callers(kind, self.callers)?), ..call })
         };
         let post = |bytes, call| Call { body_bytes: Some(bytes), ..call };
         let (item, order) = (format!("items/{EACH}?fields=name,price"), format!("orders/{EACH}"));

@@ -162,7 +162,8 @@ def test_the_suite_judges_what_it_has_measured_and_names_what_it_has_skipped(
 ) -> None:
     # Without peers these jobs only check the node's answers, but for the first.
     names = "jwt,large,http2,post-16k,post-1m,browser,slow,lambda,mix"
-    jobs = ["--jobs", names, "--rounds", "1", "--seconds", "1"]
+    # All callers send their first request at once. An unoptimized node may shed more than 64.
+    jobs = ["--jobs", names, "--callers", "60", "--rounds", "1", "--seconds", "1"]
     peers = ["--peers", "nginx", "--peers-in", tmp_path]
     report = measure("suite", *jobs, *peers, "--results", tmp_path)
     (goal,) = [goal for goal in report["goals"] if goal["is_met"] is not None]
