@@ -210,36 +210,6 @@ class TestThreeVoters:
             assert release.settled(3) == release.cluster
         assert release.uids() == before, "the voters that stay are not restarted"
 
-    # A node that is starved of CPU or disk time rejects requests that wait for a lease or a token.
-    @pytest.mark.alone
-    def test_learners_scale_from_two_to_six_and_back_and_no_call_fails(self, release):
-        def scale(count):
-            release.kubectl("scale", "statefulset/turnpike-learner", "--replicas", count)
-
-        release.upgrade({"learners": {"enabled": True}})
-        assert release.settled(3, learners=2) == release.cluster
-        service = release.service()
-        seller = Seller(service)
-        with Callers(seller.calls, [service]) as callers:
-            scale(6)
-            assert release.settled(3, learners=6) == release.cluster
-            scale(2)
-            eventually(lambda: len(release.pods()) == 5, within=180, pause=1)
-            callers.wait_for(60)
-        apis = (seller.store.api, seller.throttled)
-        failures = [service.command("failures", api, "prod").stdout for api in apis]
-        assert set(callers.statuses) == {200}, f"{callers.results}\n{release.logs()}\n{failures}"
-        stopped = [node for node, state in states(service).items() if state == "stopped"]
-        assert len(stopped) == 4
-        shares = [admitted(call, [service], 8) for call in seller.calls]
-        print(f"requests: {dict(callers.statuses)}; admitted of each limit: {shares}")
-        # If the stopped learners kept their shares, five ninths would remain.
-        assert all(0.8 < share < 1.1 for share in shares), shares
-        assert seller.billed() == seller.served
-        for node in stopped:
-            service.command("cluster", "remove", node).check_returncode()
-        release.upgrade()
-
     def test_an_upgrade_stops_at_a_finding_until_it_is_accepted(self, kubernetes):
         """The scenario has a release of its own."""
         with new_release(kubernetes, "earlier", {}) as release:
@@ -264,6 +234,44 @@ class TestThreeVoters:
             release.upgrade({"upgradeCheck": {"acceptFindings": True}})
             assert release.settled(3) == cluster
             assert len(back_up(release, "after")) == 2
+
+
+class TestLearners:
+    addresses = IPV4
+
+    @pytest.fixture
+    def release(self, kubernetes):
+        with new_release(kubernetes, "scaled", {}) as release:
+            release.upgrade({"learners": {"enabled": True}})
+            yield release
+
+    # A node that is starved of CPU or disk time rejects requests that wait for a lease or a token.
+    @pytest.mark.alone
+    def test_learners_scale_from_two_to_six_and_back_and_no_call_fails(self, release):
+        def scale(count):
+            release.kubectl("scale", "statefulset/turnpike-learner", "--replicas", count)
+
+        cluster = release.settled(3, learners=2)
+        service = release.service()
+        seller = Seller(service)
+        with Callers(seller.calls, [service]) as callers:
+            scale(6)
+            assert release.settled(3, learners=6) == cluster
+            scale(2)
+            eventually(lambda: len(release.pods()) == 5, within=180, pause=1)
+            callers.wait_for(60)
+        apis = (seller.store.api, seller.throttled)
+        failures = [service.command("failures", api, "prod").stdout for api in apis]
+        assert set(callers.statuses) == {200}, f"{callers.results}\n{release.logs()}\n{failures}"
+        stopped = [node for node, state in states(service).items() if state == "stopped"]
+        assert len(stopped) == 4
+        shares = [admitted(call, [service], 8) for call in seller.calls]
+        print(f"requests: {dict(callers.statuses)}; admitted of each limit: {shares}")
+        # If the stopped learners kept their shares, five ninths would remain.
+        assert all(0.8 < share < 1.1 for share in shares), shares
+        assert seller.billed() == seller.served
+        for node in stopped:
+            service.command("cluster", "remove", node).check_returncode()
 
 
 class TestTrials:

@@ -2,6 +2,7 @@
 
 import base64
 import collections
+import functools
 import itertools
 import json
 import subprocess
@@ -25,7 +26,7 @@ class Endpoint(Node):
         bracketed = lambda ip: f"[{ip}]" if ":" in ip else ip
         self.host, self.hosts = bracketed(admin), {"gateway": bracketed(gateway)}
         self.ports = {"admin": 9000, "metrics": 9090, "gateway": 8080 if admin == gateway else 80}
-        secret = release.secret("turnpike")
+        secret = release.first_secret
         self.root = {
             "key": secret["root-access-key-id"],
             "secret": secret["root-secret-access-key"],
@@ -87,6 +88,10 @@ class Release:
         data = self.get("secret", name)["data"]
         return {key: base64.b64decode(text).decode() for key, text in data.items()}
 
+    @functools.cached_property
+    def first_secret(self):
+        return self.secret("turnpike")
+
     def volume(self, claim):
         """The directory behind a claim."""
         bound = eventually(lambda: self.get("pvc", claim)["spec"].get("volumeName"), pause=0.5)
@@ -131,7 +136,8 @@ class Release:
             pods = self.pods()
             if len(pods) != voters + learners or not all(map(is_ready, pods.values())):
                 return None
-            views = [self.pod(name).status() for name in pods]
+            ips = [pod["status"]["podIP"] for pod in pods.values()]
+            views = [Endpoint(self, ip, ip).status() for ip in ips]
             for view in views:
                 members = view["members"] if view else []
                 roles = [member["role"] != "learner" for member in members if member["live"]]
@@ -142,7 +148,7 @@ class Release:
 
         try:
             return eventually(
-                agreed, within=240, pause=1, what=f"{voters} voters, {learners} learners"
+                agreed, within=240, pause=2, what=f"{voters} voters, {learners} learners"
             )
         except AssertionError as error:
             error.add_note(self.kubectl("get", "pods") + self.logs())
@@ -189,7 +195,7 @@ class Traffic(Threads):
     def __enter__(self):
         self.over = threading.Event()
         self.results = {self.request: collections.Counter(), self.change: collections.Counter()}
-        work = [(self.request, 0.1), (self.change, 0.5)]
+        work = [(self.request, 0.1), (self.change, 1.5)]
         self.threads = [threading.Thread(target=self.repeat, args=it) for it in work]
         return super().__enter__()
 

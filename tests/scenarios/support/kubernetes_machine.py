@@ -256,6 +256,9 @@ def environment(work):
         "LD_LIBRARY_PATH": os.pathsep.join(map(str, libraries)),
         "KUBECONFIG": str(work / "kubeconfig"),
         "HOME": str(work),
+        # Fewer collections, and fewer threads that wake each other.
+        "GOGC": "400",
+        "GOMAXPROCS": "1",
         "AWS_EC2_METADATA_DISABLED": "true",
     }
 
