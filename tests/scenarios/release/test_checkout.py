@@ -156,7 +156,7 @@ def test_a_run_starts_with_what_it_will_skip_and_why(checkout):
     for line in [
         "terraform, .* because micromamba is not installed",
         "typescript, .* because npm is not installed",
-        "chromium, .* because apt-get is not installed",
+        "chromium-headless-shell, .* because apt-get is not installed",
         "previous-release, because TURNPIKE_RELEASES has no .*/turnpike.xz",
         f"lints of Rust, because Rust {RUST} is not installed",
         "with openssl, because it is not installed",

@@ -17,12 +17,7 @@ ROOT = "/_console"
 # A directory that gets a picture of each page, if it is named.
 PICTURES = os.environ.get("TURNPIKE_PICTURES")
 AXE = pathlib.Path(__file__).parents[3] / "target/tools/axe/node_modules/axe-core/axe.min.js"
-# Without a new frame, a spare process and the address bar's own pages, a page costs much less.
-FLAGS = [
-    "--hide-scrollbars",
-    "--disable-features=RenderDocument,BackForwardCache,SpareRendererForSitePerProcess,"
-    "WebUIOmniboxPopup,WebUIOmniboxAimPopup",
-]
+FLAGS = ["--hide-scrollbars"]
 FAULTS = """axe.run({resultTypes: ["violations"], preload: false}).then(({violations}) =>
     violations.map(({id, nodes}) => `${id}: ${nodes[0].html.slice(0, 150)}`))"""
 
