@@ -14,7 +14,7 @@ TELL = {"app.py": "import os\ndef handler(event, context):\n    return os.enviro
 # Of one import, which takes at most a thousand.
 KEYS_IN_A_FILE = 1000
 # Far more than are encrypted before anybody sees that it has begun.
-FILES = 5
+FILES = 12
 
 
 def key_file(node):

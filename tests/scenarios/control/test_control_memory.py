@@ -75,10 +75,7 @@ SWELLING = {
     "own endpoint": ("apigateway", "/_turnpike/templates/eval", {}, lambda: maps(2)),
     "logs": ("logs", "/", target("Logs_20140328.CreateLogGroup"), lambda: maps(2)),
     "parameter": ("ssm", "/", target("AmazonSSM.PutParameter"), lambda: maps(2)),
-    # The node searches a form for a template from the end, which takes a debug build seconds for
-    # millions of names. The form without a template therefore only just exceeds the limit.
-    "stack": ("cloudformation", "/", {}, lambda: b"a&" * 2_000_000 + b"TemplateBody=a"),
-    "stack without a template": ("cloudformation", "/", {}, lambda: b"a&" * 270_000),
+    "stack": ("cloudformation", "/", {}, lambda: b"a&" * 2_000_000),
     "CloudWatch's form": ("monitoring", "/", {}, deep_form),
     "CloudWatch's compressed form": ("monitoring", "/", GZIP, lambda: gzip.compress(deep_form())),
     "CloudWatch's JSON": (

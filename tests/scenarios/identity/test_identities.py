@@ -13,6 +13,7 @@ import pytest
 
 from conftest import KEY, SECRET, Turns, fetch, nodes, plain, refused
 from identities import ACCOUNT, adding, arn, credentials, policy, role, statement, trust, user
+from preloaded_aws import preloaded_aws  # noqa: F401
 from terraform import configurations
 from workload import leader_of
 

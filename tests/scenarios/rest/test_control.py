@@ -5,6 +5,7 @@ import socket
 import subprocess
 
 from conftest import BINARY, KEY, SECRET, build, fetch, refused
+from preloaded_aws import preloaded_aws  # noqa: F401
 
 
 def test_an_api_built_on_one_node_is_called_on_another(three, backend):

@@ -12,7 +12,13 @@ from websockets.sync.client import connect
 
 from conftest import eventually
 
-NAMES = ["chromium-headless-shell", "chromium", "chromium-browser", "google-chrome", "google-chrome-stable"]
+NAMES = [
+    "chromium-headless-shell",
+    "chromium",
+    "chromium-browser",
+    "google-chrome",
+    "google-chrome-stable",
+]
 # What lets it run where there is no screen, and no user but root.
 FLAGS = [
     "--headless=new",

@@ -1,7 +1,6 @@
 """Usual and unusual certificates and their authorities, made by OpenSSL."""
 
 import dataclasses
-import os
 
 from certificates import openssl
 
@@ -56,8 +55,7 @@ def write(directory, file, certificate):
     if certificate.extensions:
         (directory / "extensions").write_text("\n".join(certificate.extensions))
         command += ["-extfile", "extensions"]
-    # Parsing the machine's authorities would take most of this command's time.
-    openssl(*command, cwd=directory, env=os.environ | {"SSL_CERT_FILE": os.devnull})
+    openssl(*command, cwd=directory)
 
 
 def bundle(directory, names):

@@ -1,6 +1,7 @@
 """Certificates for the scenarios: signed by themselves, or by an authority that was made here."""
 
 import datetime
+import os
 import shutil
 import subprocess
 
@@ -17,6 +18,8 @@ def openssl(*words, **options):
     """Runs OpenSSL, which must do it."""
     if not OPENSSL:
         pytest.skip("openssl is not installed (Debian: openssl)")
+    # Parsing the machine's authorities would take most of a command's time.
+    options.setdefault("env", os.environ | {"SSL_CERT_FILE": os.devnull})
     return subprocess.run([OPENSSL, *words], check=True, capture_output=True, **options)
 
 

@@ -5,7 +5,7 @@ import re
 
 import botocore.exceptions
 
-from conftest import Answer, Node, eventually, fetch
+from conftest import Answer, Node, fetch
 from stacks import Stack
 
 STAGE = "live"
@@ -45,12 +45,6 @@ def seen(answer: Answer) -> dict:
     return {"status": answer.status, "body": body} | {it: answer.headers[it] for it in shown}
 
 
-def final_status(stack: Stack) -> str:
-    """Waits for the stack's operation. Frequent looks would cost as much as the operation."""
-    ended = lambda: not (status := stack.status()).endswith("IN_PROGRESS") and status
-    return eventually(ended, within=120, what="the stack's operation", pause=0.2)
-
-
 class Doors:
     """Each door is a method that takes a definition, and an earlier one to start from if it
     updates. It returns the API's ID."""
@@ -77,14 +71,12 @@ class Doors:
         return self.run(Stack(self.node), "create_stack", self.template(definition))
 
     def stack_update(self, definition: dict, earlier: dict) -> str:
-        stack = Stack(self.node)
-        stack.send("create_stack", {"Resources": self.template(earlier)})
-        assert final_status(stack) == "CREATE_COMPLETE", stack.failures()
+        stack = Stack(self.node).create({"Resources": self.template(earlier)})
         return self.run(stack, "update_stack", self.template(definition))
 
     def run(self, stack: Stack, operation: str, resources: dict) -> str:
         stack.send(operation, {"Resources": resources}, DisableRollback=operation == "create_stack")
-        final_status(stack)
+        stack.final_status()
         if failures := stack.failures():
             raise Rejected(failures)
         return stack.ids()["Api"]

@@ -68,6 +68,7 @@ class Client:
 
     def send(self, number: int, body: bytes) -> None:
         """Sends a whole body, as fast as the server lets it, unless that has answered already."""
+        body = memoryview(body)
         while body and not self.answers[number].has_ended:
             most = self.http.local_flow_control_window(number)
             piece = body[: min(most, self.http.max_outbound_frame_size)]
@@ -75,7 +76,7 @@ class Client:
                 self.hear()
                 continue
             body = body[len(piece) :]
-            self.http.send_data(number, piece, end_stream=not body)
+            self.http.send_data(number, bytes(piece), end_stream=not body)
             self.flush()
 
     def hear(self) -> None:

@@ -59,7 +59,7 @@ class Prometheus:
         (self.directory / "rules.yaml").write_text(RULES.read_text())
         targets = [node.address("metrics") for node in nodes]
         settings = {
-            "global": {"scrape_interval": "1s", "evaluation_interval": "1s"},
+            "global": {"scrape_interval": "1s", "evaluation_interval": "3s"},
             "rule_files": ["rules.yaml"],
             "scrape_configs": [
                 {"job_name": "turnpike", "static_configs": [{"targets": targets}]},

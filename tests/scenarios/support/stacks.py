@@ -177,9 +177,16 @@ class Stack:
     def status(self) -> str:
         return self.describe()["StackStatus"]
 
+    def final_status(self) -> str:
+        """Waits for the operation. Frequent looks would cost as much as the operation."""
+        ended = lambda: not (status := self.status()).endswith("IN_PROGRESS") and status
+        return eventually(ended, within=120, what="the stack's operation", pause=0.15)
+
     def wait(self, ends: str) -> "Stack":
-        eventually(lambda: not self.status().endswith("IN_PROGRESS"), within=120, what=ends)
-        assert self.status() == ends, (self.describe().get("StackStatusReason"), self.failures())
+        assert self.final_status() == ends, (
+            self.describe().get("StackStatusReason"),
+            self.failures(),
+        )
         return self
 
     def events(self) -> list[dict]:

@@ -14,6 +14,7 @@ import pytest
 import conftest
 from conftest import KEY, SECRET, Turns, fetch, portless, refused
 from operations import FUNCTION
+from preloaded_aws import preloaded_aws  # noqa: F401
 from sockets import make, mock, sockets
 
 CONFLICT, BAD, GONE, MANY = (
