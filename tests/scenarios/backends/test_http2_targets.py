@@ -97,17 +97,24 @@ class Faulty(socketserver.BaseRequestHandler):
         body = b""
         with contextlib.suppress(ConnectionError):
             while data := self.request.recv(65536):
+                if data.startswith(b"PRI") and self.server.faults[:1] == ["goes away at once"]:
+                    self.server.faults.pop(0)
+                    peer.close_connection()
+                    return self.end(peer)
                 for event in peer.receive_data(data):
                     if isinstance(event, h2.events.DataReceived):
                         body += event.data
                     if isinstance(event, h2.events.StreamEnded):
                         self.server.bodies.append(body)
                         if self.answer(peer, event.stream_id, body):
-                            self.request.sendall(peer.data_to_send())
-                            self.request.shutdown(socket.SHUT_WR)
-                            return self.request.makefile("rb").read()
+                            return self.end(peer)
                         body = b""
                 self.request.sendall(peer.data_to_send())
+
+    def end(self, peer):
+        self.request.sendall(peer.data_to_send())
+        self.request.shutdown(socket.SHUT_WR)
+        self.request.makefile("rb").read()
 
     def answer(self, peer, stream, body):
         """Returns whether the connection ends."""
@@ -131,6 +138,7 @@ class Faulty(socketserver.BaseRequestHandler):
     [
         (["refuses"], 2, "OK", 200),
         (["goes away before"], 2, "OK", 200),
+        (["goes away before", "goes away at once"], 2, "OK", 200),
         (["refuses"] * 9, 5, "UNAVAILABLE", 503),
         (["goes away after"], 1, "UNAVAILABLE", 503),
         (["closes"], 1, "UNAVAILABLE", 503),
@@ -141,7 +149,7 @@ class Faulty(socketserver.BaseRequestHandler):
 )
 def test_only_a_call_that_did_not_start_is_sent_again(node, faults, attempts, code, http_status):
     with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Faulty) as server:
-        server.daemon_threads = True
+        server.daemon_threads, server.faults = True, []
         threading.Thread(target=server.serve_forever, args=[0.05], daemon=True).start()
         api = front([node], Pool(node, [f"127.0.0.1:{server.server_address[1]}"], *HTTP2).url)
         body = struct.pack("!BIc", 0, 1, b"a") * 2

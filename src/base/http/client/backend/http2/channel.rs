@@ -73,15 +73,23 @@ impl Channel {
             tuner.poll(connection, task);
             polled
         };
-        poll_fn(|task| match poll(&mut *connection, task) {
-            Poll::Ready(()) => Poll::Ready(Err(io::Error::other(
-                "the target did not accept HTTP/2; check the pool's protocol and protocol version",
-            ))),
-            Poll::Pending if connection.max_concurrent_send_streams() > 0 => Poll::Ready(Ok(())),
-            Poll::Pending => Poll::Pending,
+        let is_open = poll_fn(|task| {
+            let is_open = poll(&mut *connection, task).is_pending();
+            if connection.max_concurrent_send_streams() > 0 {
+                Poll::Ready(Ok(is_open))
+            } else if is_open {
+                Poll::Pending
+            } else {
+                Poll::Ready(Err(io::Error::other(
+                    "the target did not accept HTTP/2; check the pool's protocol and protocol version",
+                )))
+            }
         })
         .await?;
-        tokio::task::spawn_local(poll_fn(move |task| poll(&mut *connection, task)));
+        // A GOAWAY can arrive with the settings. The call is then refused, and sent again.
+        if is_open {
+            tokio::task::spawn_local(poll_fn(move |task| poll(&mut *connection, task)));
+        }
         let used = Cell::new(Instant::now());
         Ok(Rc::new(Self {
             sender: sender.into(),
