@@ -45,4 +45,4 @@ jobs:
           CARGO_INCREMENTAL: 0
           CARGO_PROFILE_DEV_DEBUG: 0
       # Root runs the scenarios with namespaces, mounts and Kubernetes.
-      - run: sudo --preserve-env env "PATH=$PATH" CARGO_INCREMENTAL=0 tests/run --strict --part ${{ matrix.part }}/4
+      - run: sudo --preserve-env env "PATH=$PATH" CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_CODEGEN_UNITS=1 tests/run --strict --part ${{ matrix.part }}/4
