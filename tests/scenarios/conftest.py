@@ -455,12 +455,12 @@ class Echo(http.server.BaseHTTPRequestHandler):
         self.wfile.write(body)
 
     def read_chunks(self):
-        body = b""
+        body = bytearray()
         while size := int(self.rfile.readline().split(b";")[0], 16):
             body += self.rfile.read(size)
             self.rfile.readline()
         self.rfile.readline()
-        return body
+        return bytes(body)
 
     do_GET = do_POST = do_PUT = do_DELETE = do_PATCH = do_HEAD = do_OPTIONS = answer
 

@@ -58,7 +58,7 @@ def aliases(first):
 
 
 def deep_form():
-    names = (f"{at}.a.b.c.d.e.f.g.h.i.j.k.l.m.n.o=1" for at in range(30_000))
+    names = (f"{at}.a.b.c.d.e.f.g.h.i.j.k.l.m.n.o=1" for at in range(150_000))
     return ("Action=PutMetricAlarm&" + "&".join(names)).encode()
 
 
@@ -66,29 +66,28 @@ def target(name):
     return {"X-Amz-Target": name}
 
 
-#: Service, path, header fields and body of calls that exceed the limit on values, which is
-#: 64 MiB of memory, by enough to show in the node's peak if they are decoded.
+#: Service, path, header fields and body of calls that decode to hundreds of MiB.
 SWELLING = {
-    "function": ("lambda", FUNCTIONS, {}, lambda: maps(7)),
-    "REST API": ("apigateway", "/restapis", {}, lambda: maps(2)),
-    "HTTP API": ("apigateway", "/v2/apis", {}, lambda: maps(2)),
-    "own endpoint": ("apigateway", "/_turnpike/templates/eval", {}, lambda: maps(2)),
-    "logs": ("logs", "/", target("Logs_20140328.CreateLogGroup"), lambda: maps(2)),
-    "parameter": ("ssm", "/", target("AmazonSSM.PutParameter"), lambda: maps(2)),
-    "stack": ("cloudformation", "/", {}, lambda: b"a&" * 2_000_000),
+    "function": ("lambda", FUNCTIONS, {}, lambda: maps(12)),
+    "REST API": ("apigateway", "/restapis", {}, lambda: maps(6)),
+    "HTTP API": ("apigateway", "/v2/apis", {}, lambda: maps(6)),
+    "own endpoint": ("apigateway", "/_turnpike/templates/eval", {}, lambda: maps(6)),
+    "logs": ("logs", "/", target("Logs_20140328.CreateLogGroup"), lambda: maps(6)),
+    "parameter": ("ssm", "/", target("AmazonSSM.PutParameter"), lambda: maps(6)),
+    "stack": ("cloudformation", "/", {}, lambda: b"a&" * 3_000_000),
     "CloudWatch's form": ("monitoring", "/", {}, deep_form),
     "CloudWatch's compressed form": ("monitoring", "/", GZIP, lambda: gzip.compress(deep_form())),
     "CloudWatch's JSON": (
         "monitoring",
         "/",
         GZIP | target(f"{CLOUDWATCH}.PutMetricAlarm"),
-        lambda: gzip.compress(maps(2)),
+        lambda: gzip.compress(maps(6)),
     ),
     "CloudWatch's CBOR": (
         "monitoring",
         f"/service/{CLOUDWATCH}/operation/PutMetricAlarm",
         GZIP,
-        lambda: gzip.compress(b"\xa1\x61a\x9f" + b"\xa1\x60\x00" * 400_000 + b"\xff"),
+        lambda: gzip.compress(b"\xa1\x61a\x9f" + b"\xa1\x60\x00" * 2_000_000 + b"\xff"),
     ),
 }
 
@@ -98,7 +97,7 @@ def test_bodies_with_too_many_values_are_rejected_before_they_are_parsed(node):
     for name, (service, path, headers, body) in SWELLING.items():
         answer = signed(node.admin + path, ROOT, "POST", body(), headers=headers, service=service)
         assert answer.status in (400, 413) and b"too many values" in answer.body, name
-    form = Visitor(node).as_root().post("/_console/keys?do=create", json.loads(maps(2)))
+    form = Visitor(node).as_root().post("/_console/keys?do=create", json.loads(maps(3)))
     assert form.status == 413 and "too many values" in form.text
     assert peak(node) - before < 100
 
@@ -114,8 +113,8 @@ def test_imports_are_limited_in_proportion_to_their_length(node):
         ("PUT", f"/restapis/{api}/documentation/parts", small, ""),
         ("PUT", f"/restapis/{api}/documentation/parts", long, ""),
         ("PUT", f"/restapis/{api}/documentation/parts", "a: " + "[" * 127 + "]" * 127, ""),
-        ("POST", "/restapis?mode=import", maps(3).decode(), "too many values"),
-        ("PUT", f"/restapis/{api}/documentation/parts", maps(3).decode(), "too many values"),
+        ("POST", "/restapis?mode=import", maps(6).decode(), "too many values"),
+        ("PUT", f"/restapis/{api}/documentation/parts", maps(6).decode(), "too many values"),
     ]:
         answer = signed(node.admin + path, ROOT, method, body.encode(), service="apigateway")
         assert answer.status == 400 and reason in answer.text, (path, answer.text)

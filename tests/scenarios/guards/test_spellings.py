@@ -230,14 +230,11 @@ GUARDS = (
 )
 
 
-@pytest.mark.parametrize("step", [5, pytest.param(1, marks=pytest.mark.long)])
 @pytest.mark.parametrize("guard", GUARDS)
-def test_no_spelling_reaches_a_protected_handler(one, ask2, framework, guard, step):
+def test_no_spelling_reaches_a_protected_handler(one, ask2, framework, guard):
     (host, stage), gateway = guard(one, framework), one.address("gateway")
     assert ask(gateway, "GET", f"{stage}/health", host) == (200, False)
-    # The other spellings reach a protected handler only if the gateway changes them.
-    spellings = sorted({*reaching(framework), *requests()[GUARDS.index(guard) % step :: step]})
-    leaks = [it for it in spellings if ask(gateway, it[0], stage + it[1], host)[1]]
+    leaks = [it for it in requests() if ask(gateway, it[0], stage + it[1], host)[1]]
     assert leaks == []
     assert ask2("GET", f"{stage}/health", host) == (200, False)
     assert [it for it in reaching(framework) if ask2(it[0], stage + it[1], host)[1]] == []

@@ -2,7 +2,6 @@
 
 import json
 import os
-import shutil
 import sys
 
 import boto3
@@ -17,15 +16,6 @@ from manual import block, free_ports, quickstart, run
 PYTHON_AS = """#!/bin/sh
 [ "$1" = -c ] && echo "$0" && echo {0} && exit
 CHOSEN={0} exec {1} -S "$@"
-"""
-#: Runs npm without those packages of the SDK v3 that are not for DynamoDB.
-NPM_FOR_DYNAMODB = """#!/bin/sh
-for word; do
-    shift
-    case $word in *dynamodb*) ;; @aws-sdk/*) continue ;; esac
-    set -- "$@" "$word"
-done
-exec {0} "$@"
 """
 CHOSEN = {"app.py": "import os\ndef handler(event, context):\n    return os.environ['CHOSEN']"}
 BOTO = {"app.py": "import boto3\ndef handler(event, context):\n    return boto3.__version__"}
@@ -139,13 +129,8 @@ def test_a_missing_javascript_sdk_is_explained(cluster, runtime, file, source, a
     assert advice in call(client, name).json()["errorMessage"]
 
 
-@pytest.mark.parametrize("clients", ["dynamodb", pytest.param("all", marks=pytest.mark.long)])
-def test_the_real_sdks_are_installed_for_a_quickstart(tmp_path, monkeypatch, clients):
+def test_the_real_sdks_are_installed_for_a_quickstart(tmp_path):
     """Downloads the SDKs from the configured registries."""
-    if clients == "dynamodb":
-        (tmp_path / "npm").write_text(NPM_FOR_DYNAMODB.format(shutil.which("npm")))
-        (tmp_path / "npm").chmod(0o755)
-        monkeypatch.setenv("PATH", str(tmp_path), prepend=os.pathsep)
     sources = {
         "python3.12": ("app.py", BOTO["app.py"].replace("__version__", "__file__")),
         NODE: (

@@ -128,7 +128,7 @@ def test_three_nodes_share_throttles_until_the_scope_changes(three):
     assert passed("/a") == 15
 
 
-@pytest.mark.parametrize("count", [3, pytest.param(5, marks=pytest.mark.long)])
+@pytest.mark.parametrize("count", [3, 5])
 def test_a_throttle_holds_while_load_moves(tmp_path, count):
     seconds = 5
     with nodes(tmp_path, count) as started, ThreadPoolExecutor(16) as pool:

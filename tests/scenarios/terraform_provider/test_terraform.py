@@ -11,7 +11,7 @@ from manual import block, free_ports, quickstart, replaced, run
 from terraform import CONFIGURATIONS, configurations, settings
 
 # How many APIs of 30 methods are applied at once; the promise is of 50.
-APIS = int(os.environ.get("TURNPIKE_TERRAFORM_APIS", "2"))
+APIS = int(os.environ.get("TURNPIKE_TERRAFORM_APIS", "3"))
 
 
 @pytest.fixture

@@ -39,13 +39,8 @@ class Site(Echo):
 
     def body(self):
         if self.headers["Transfer-Encoding"]:
-            return b"".join(iter(self.read_chunk, b""))
+            return self.read_chunks()
         return self.rfile.read(int(self.headers["Content-Length"] or 0))
-
-    def read_chunk(self):
-        data = self.rfile.read(int(self.rfile.readline(), 16))
-        self.rfile.readline()
-        return data
 
 
 @contextlib.contextmanager
