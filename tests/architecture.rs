@@ -44,7 +44,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         "turnpike_traffic::execute",
         &[
             // Entry points.
-            "invoke socket try_it tunnel",
+            "dry_run invoke socket try_it tunnel",
             "self",
             // Phases.
             "cache caller_side mirror recording",

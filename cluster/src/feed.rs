@@ -166,6 +166,17 @@ impl Watch {
         }
     }
 
+    /// Waits until the feed has reached an index, and returns the commits up to it.
+    pub async fn until(&mut self, index: Index) -> Result<Vec<Changed>, WatchError> {
+        self.news.wait_for(|applied| *applied >= index).await.map_err(|_| WatchError::Stopped)?;
+        let mut all = Vec::new();
+        while let Some(changed) = self.look()?.filter(|it| it.index <= index) {
+            self.next = changed.index;
+            all.push(changed);
+        }
+        Ok(all)
+    }
+
     fn look(&self) -> Result<Option<Changed>, WatchError> {
         let ring = self.feed.ring.lock();
         if self.next < ring.start {

@@ -214,7 +214,7 @@ impl Transaction {
 
 impl Condition {
     /// The key or prefix that the condition is about.
-    pub(crate) fn key(&self) -> &str {
+    pub fn key(&self) -> &str {
         match self {
             Self::Exists(key)
             | Self::Absent(key)

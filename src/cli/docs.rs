@@ -35,7 +35,8 @@ pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     // Report a wrong name here, and not in the browser.
     let api = api_with_stage(&remote, &arguments.api, &arguments.stage).await?;
     let stage = encoded(&arguments.stage);
-    let link = remote.presigned(&format!("/docs/{api}/{stage}"), arguments.valid_seconds.into());
+    let link =
+        remote.presigned(&format!("/docs/{api}/{stage}"), arguments.valid_seconds.into()).await?;
     output::say(link);
     Ok(())
 }

@@ -1,12 +1,15 @@
 //! Which node a command speaks to, and with which credentials.
 
+use std::sync::Arc;
+
 use anyhow::Context;
 use clap::Args;
 
 use super::remote::Remote;
 use super::secrets::Secrets;
+use super::signer::{Signer, WebIdentity};
 use super::{default_data, quickstart};
-use turnpike_identity::sigv4::Credentials;
+use turnpike_aws::client::Session;
 
 /// The control plane of a node that listens where `serve` does by default.
 const ADMIN: &str = "http://127.0.0.1:9000";
@@ -53,15 +56,17 @@ fn remote(url: Option<&str>, default: &str) -> anyhow::Result<Remote> {
     {
         // Its own credentials: those in the environment may be somebody's at AWS.
         let credentials = Secrets::of_environment().root()?.unwrap_or_else(|| left.credentials());
-        return Remote::new(&left.endpoint, credentials, None, &left.region);
+        return Remote::new(&left.endpoint, credentials.into(), &left.region);
     }
-    let (credentials, token) = credentials()?;
-    Remote::new(url.unwrap_or(default), credentials, token, REGION)
+    let url = url.unwrap_or(default);
+    let admin =
+        if default == ADMIN { Some(url.to_owned()) } else { variable("TURNPIKE_ADMIN_URL") };
+    Remote::new(url, signer(admin.as_deref().unwrap_or(ADMIN))?, REGION)
 }
 
-/// The credentials and session token from the environment, or else the quickstart's credentials.
-pub(super) fn credentials() -> anyhow::Result<(Credentials, Option<String>)> {
-    if let Some(found) = from_environment()? {
+/// The credentials from the environment, or else the quickstart's. The node at `admin` takes a token.
+pub(super) fn signer(admin: &str) -> anyhow::Result<Signer> {
+    if let Some(found) = from_environment(admin)? {
         return Ok(found);
     }
     let left = quickstart::read(&default_data())?.with_context(|| {
@@ -72,22 +77,34 @@ pub(super) fn credentials() -> anyhow::Result<(Credentials, Option<String>)> {
             default_data().display()
         )
     })?;
-    Ok((left.credentials(), None))
+    Ok(left.credentials().into())
 }
 
-/// The root credentials as nodes read them, or whichever AWS's clients would use, with the session
-/// token of temporary ones.
-fn from_environment() -> anyhow::Result<Option<(Credentials, Option<String>)>> {
+/// The root credentials as nodes read them, or whichever AWS's clients would use.
+fn from_environment(admin: &str) -> anyhow::Result<Option<Signer>> {
     if let Some(root) = Secrets::of_environment().root()? {
-        return Ok(Some((root, None)));
+        return Ok(Some(root.into()));
     }
-    let (id, secret) = (variable("AWS_ACCESS_KEY_ID"), variable("AWS_SECRET_ACCESS_KEY"));
-    let found = id.zip(secret).map(|(access_key_id, secret)| {
+    if let Some((id, secret)) = variable("AWS_ACCESS_KEY_ID").zip(variable("AWS_SECRET_ACCESS_KEY"))
+    {
         // A Kubernetes Secret that was created from a file keeps the file's line ending.
-        let secret_access_key = secret.trim_end_matches(['\r', '\n']).to_owned();
-        (Credentials { access_key_id, secret_access_key }, variable("AWS_SESSION_TOKEN"))
-    });
-    Ok(found)
+        let session = Session::new(
+            id,
+            secret.trim_end_matches(['\r', '\n']),
+            variable("AWS_SESSION_TOKEN"),
+            None,
+        );
+        return Ok(Some(Signer::Fixed(Arc::new(session))));
+    }
+    let Some(token_file) = variable("AWS_WEB_IDENTITY_TOKEN_FILE") else { return Ok(None) };
+    Ok(Some(Signer::Token(Arc::new(WebIdentity {
+        endpoint: admin.to_owned(),
+        token_file,
+        role: variable("AWS_ROLE_ARN")
+            .context("AWS_WEB_IDENTITY_TOKEN_FILE needs a role; set AWS_ROLE_ARN")?,
+        session_name: variable("AWS_ROLE_SESSION_NAME").unwrap_or("turnpike".to_owned()),
+        session: Default::default(),
+    }))))
 }
 
 /// The value of an environment variable, unless it is unset or empty.

@@ -250,8 +250,12 @@ fn target(Arguments { data, admin_url, region, .. }: &Arguments) -> anyhow::Resu
 }
 
 fn of_cluster(url: &str, region: Option<&str>) -> anyhow::Result<Target> {
-    let (credentials, token) = endpoint::credentials()?;
-    let remote = Remote::new(url, credentials.clone(), token.clone(), endpoint::REGION)?;
+    let remote = Remote::new(url, endpoint::signer(url)?, endpoint::REGION)?;
+    let session = block_on(remote.session())?;
+    let (access_key_id, secret_access_key) =
+        (session.access_key_id.clone(), session.secret_access_key.clone());
+    let (credentials, token) =
+        (Credentials { access_key_id, secret_access_key }, session.token.clone());
     let status = match region {
         Some(_) => Value::Null,
         None => block_on(remote.get(STATUS))

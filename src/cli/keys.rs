@@ -116,7 +116,7 @@ fn expiry(text: &str) -> Result<i64, String> {
 }
 
 /// The ID of the named plan, or of the only plan.
-fn choose_plan(plans: &[Value], wanted: Option<&str>) -> anyhow::Result<String> {
+pub(super) fn choose_plan(plans: &[Value], wanted: Option<&str>) -> anyhow::Result<String> {
     let found = match (wanted, plans) {
         (_, []) => bail!("there is no usage plan; create one with `turnpike import --quota`"),
         (Some(wanted), _) => choose("usage plan", plans, ["/id", "/name"], wanted)?,

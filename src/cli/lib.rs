@@ -51,6 +51,7 @@ mod secrets;
 mod serve;
 mod settings;
 mod settings_file;
+mod signer;
 mod status;
 mod template;
 mod top;

@@ -294,7 +294,7 @@ async fn serve(arguments: Arguments) -> anyhow::Result<()> {
     };
     // Locked for as long as this runs: see `running`.
     let _lock = write(&arguments.data, &left)?;
-    let remote = Remote::new(&endpoint, credentials, None, &arguments.region)?;
+    let remote = Remote::new(&endpoint, credentials.into(), &arguments.region)?;
     let (api, found) =
         sample(&remote, backend_port).await.context("can't deploy the sample API")?;
     // The node is useful without the sample portal, for example if it has no room for another.

@@ -13,6 +13,7 @@ use reqwest::{Body, RequestBuilder, Response, StatusCode, Url};
 use serde_json::Value;
 use tokio::sync::OnceCell;
 
+use super::signer::Signer;
 use super::{incomplete, output};
 use turnpike_apply::MISSING_FEATURE;
 use turnpike_aws::client::{Scope, Session};
@@ -119,7 +120,7 @@ pub(super) struct Remote {
     client: reqwest::Client,
     endpoint: String,
     authority: String,
-    session: Arc<Session>,
+    signer: Signer,
     region: String,
     /// What calls are signed for.
     service: &'static str,
@@ -132,12 +133,7 @@ pub(super) struct Remote {
 }
 
 impl Remote {
-    pub(super) fn new(
-        endpoint: &str,
-        credentials: Credentials,
-        token: Option<String>,
-        region: &str,
-    ) -> anyhow::Result<Self> {
+    pub(super) fn new(endpoint: &str, signer: Signer, region: &str) -> anyhow::Result<Self> {
         let endpoint = endpoint.trim_end_matches('/').to_owned();
         let authority = endpoint.split_once("://").map(|(_, authority)| authority.to_owned());
         let authority = authority.with_context(|| {
@@ -148,13 +144,11 @@ impl Remote {
         let client = if is_plain { plain_builder() } else { builder(Proxy::Direct) };
         let client = client.connect_timeout(DEADLINE).build()?;
         let region = region.to_owned();
-        let session =
-            Session::new(credentials.access_key_id, credentials.secret_access_key, token, None);
         Ok(Self {
             client,
             endpoint,
             authority,
-            session: Arc::new(session),
+            signer,
             region,
             service: "apigateway",
             clock: Clock::system(),
@@ -194,8 +188,8 @@ impl Remote {
     }
 
     /// The credentials that sign the calls.
-    pub(super) fn session(&self) -> Arc<Session> {
-        Arc::clone(&self.session)
+    pub(super) async fn session(&self) -> anyhow::Result<Arc<Session>> {
+        self.signer.session(&self.client).await
     }
 
     /// The same, for calls to another service than API Gateway's control plane.
@@ -253,7 +247,7 @@ impl Remote {
     /// Makes a call whose answer is read piece by piece, for as long as it takes.
     pub(super) async fn download(&self, target: &str) -> anyhow::Result<Response> {
         let request = Request::new("GET", target);
-        self.send(self.signed(&request, &sigv4::hex_sha256(b""))?).await
+        self.send(self.signed(&request, &sigv4::hex_sha256(b"")).await?).await
     }
 
     /// Makes a call whose answer is a document in this notation.
@@ -265,7 +259,8 @@ impl Remote {
     /// Opens a WebSocket connection.
     pub(super) async fn upgrade(&self, target: &str) -> anyhow::Result<reqwest::Upgraded> {
         let request = self
-            .signed(&Request::new("GET", target), &sigv4::hex_sha256(b""))?
+            .signed(&Request::new("GET", target), &sigv4::hex_sha256(b""))
+            .await?
             .header("connection", "upgrade")
             .header("upgrade", "websocket")
             .header("sec-websocket-version", "13")
@@ -279,22 +274,23 @@ impl Remote {
     }
 
     /// The address of a target that whoever has it may read, for `seconds`.
-    pub(super) fn presigned(&self, target: &str, seconds: i64) -> String {
+    pub(super) async fn presigned(&self, target: &str, seconds: i64) -> anyhow::Result<String> {
+        let session = self.session().await?;
         let (path, query) = target.split_once('?').unwrap_or((target, ""));
         let headers = [("host", self.authority.as_str())];
-        let token = self.session.token.as_deref();
+        let token = session.token.as_deref();
         let token = token.map(|token| format!("X-Amz-Security-Token={}&", encoded(token)));
         let query = format!("{}{query}", token.unwrap_or_default());
         let request =
             sigv4::Request { method: "GET", path, query: &query, headers: &headers, body: b"" };
         let now = self.clock.seconds();
         let credentials = Credentials {
-            access_key_id: self.session.access_key_id.clone(),
-            secret_access_key: self.session.secret_access_key.clone(),
+            access_key_id: session.access_key_id.clone(),
+            secret_access_key: session.secret_access_key.clone(),
         };
         let query =
             sigv4::presign(&request, &credentials, &self.region, self.service, now, seconds);
-        format!("{}{path}?{query}", self.endpoint)
+        Ok(format!("{}{path}?{query}", self.endpoint))
     }
 
     /// Makes a call with a body that is sent piece by piece, and has this hash; it may take as long
@@ -307,24 +303,25 @@ impl Remote {
     ) -> anyhow::Result<Value> {
         let request =
             Request::new("POST", target).header("content-type", "application/octet-stream");
-        read(self.send(self.signed(&request, hash)?.body(body)).await?).await
+        read(self.send(self.signed(&request, hash).await?.body(body)).await?).await
     }
 
     /// Sends a request with its body, within the deadline.
     async fn exchange(&self, request: Request) -> anyhow::Result<Response> {
-        let signed = self.signed(&request, &sigv4::hex_sha256(&request.body))?.timeout(DEADLINE);
+        let signed =
+            self.signed(&request, &sigv4::hex_sha256(&request.body)).await?.timeout(DEADLINE);
         self.send(signed.body(request.body)).await
     }
 
     /// The head of a request, signed for a body with this hash.
-    fn signed(&self, request: &Request, hash: &str) -> anyhow::Result<RequestBuilder> {
+    async fn signed(&self, request: &Request, hash: &str) -> anyhow::Result<RequestBuilder> {
         let url = format!("{}{}", self.endpoint, request.target());
         let mut builder = self.client.request(request.method.parse()?, url);
         if self.service == "execute-api" {
             builder = builder.header(MANAGEMENT_HEADER, "true");
         }
         let scope = Scope::new(&self.authority, &self.region, self.service);
-        Ok(self.session.sign(builder, &scope, request, hash, self.clock.seconds()))
+        Ok(self.session().await?.sign(builder, &scope, request, hash, self.clock.seconds()))
     }
 
     /// Sends a request. A response with an error status is returned as [`Refused`].

@@ -8,6 +8,7 @@ use time::macros::format_description;
 use time::{Date, OffsetDateTime};
 
 use super::endpoint::Admin;
+use super::keys::choose_plan;
 use super::output;
 use super::remote::encoded;
 use turnpike_import::all;
@@ -46,7 +47,7 @@ enum Sub {
 
 #[derive(Args)]
 struct Report {
-    /// ID of the usage plan [default: all plans].
+    /// Name or ID of the usage plan [default: all plans].
     #[arg(long, value_name = "ID")]
     plan: Option<String>,
     #[command(flatten)]
@@ -102,7 +103,16 @@ pub(super) async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let remote = report.admin.remote()?;
     let (from, to) = report.days.range()?;
     let plans = match &report.plan {
-        Some(id) => vec![remote.get(&format!("/usageplans/{}", encoded(id))).await?],
+        // A caller may be allowed to read only that plan.
+        Some(wanted) => match remote.get(&format!("/usageplans/{}", encoded(wanted))).await {
+            Ok(plan) => vec![plan],
+            Err(error) => {
+                let mut plans = all(&remote, "/usageplans?", "item").await.map_err(|_| error)?;
+                let id = choose_plan(&plans, Some(wanted))?;
+                plans.retain(|it| it["id"] == id);
+                plans
+            }
+        },
         None => all(&remote, "/usageplans?", "item").await?,
     };
     let days = format!("startDate={}&endDate={}", from.format(DATE)?, to.format(DATE)?);

@@ -36,7 +36,9 @@ use turnpike_model::rest::{
     UsagePlanKey, VpcLink,
 };
 use turnpike_model::sampling::SamplingRule;
-use turnpike_model::service::{DeployedApi, ServiceDeployment, ServiceRecord};
+use turnpike_model::service::{
+    DeployedApi, ServiceDeployment, ServiceHost, ServiceRecord, SharedPlan,
+};
 use turnpike_model::throttling::Throttling;
 use turnpike_model::waf;
 
@@ -136,6 +138,19 @@ impl Document for portal::EndpointPage {}
 impl Document for portal_site::SiteState {}
 impl Document for portal_site::PortalDomain {}
 impl Document for ServiceRecord {}
+impl Document for ServiceHost {}
+impl Document for SharedPlan {}
+
+/// The keys of documents that nothing uses yet.
+#[derive(serde::Serialize, serde::Deserialize)]
+pub struct EarlyWrites {
+    /// When they were written, in seconds since 1970.
+    pub written: i64,
+    /// The keys.
+    pub keys: Vec<String>,
+}
+
+impl Document for EarlyWrites {}
 impl Document for http::FileOwner {}
 impl Document for waf::Resource {}
 impl Document for waf::Association {}

@@ -1,10 +1,10 @@
 //! Collects the commits of several operations on a fork, so that they become one commit.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use turnpike_cluster::{Condition, Transaction, View};
+use turnpike_cluster::{Change, Condition, Transaction, View};
 
 use super::{Catalog, Edit};
 
@@ -46,6 +46,13 @@ impl Catalog {
             all.changes.extend(commit.changes);
         }
         all.conditions = conditions.into_values().collect();
+        // Only the last write of a document counts.
+        let mut written = HashSet::new();
+        all.changes.reverse();
+        all.changes.retain(|it| {
+            matches!(it, Change::DeletePrefix { .. }) || written.insert(it.key().to_owned())
+        });
+        all.changes.reverse();
         (!all.changes.is_empty()).then(|| Edit::from_transaction(all))
     }
 }

@@ -14,6 +14,7 @@ pub mod input;
 pub mod jsonpath;
 pub mod parameters;
 pub mod path;
+pub mod path_template;
 pub mod pattern;
 pub mod query;
 mod scan;

@@ -1,23 +1,14 @@
 //! Durations as people write them.
 
-/// Reads a duration in seconds: `90`, `90s`, `2m`, `1h30m`, `30d`.
+/// Reads a duration in whole seconds: `90`, `90s`, `5 minutes`, `1h30m`, `30d`.
 pub fn seconds(text: &str) -> Option<u64> {
-    let mut seconds = 0_u64;
-    let mut rest = text;
-    while !rest.is_empty() {
-        let end = rest.find(|char: char| !char.is_ascii_digit()).unwrap_or(rest.len());
-        let (number, tail) = rest.split_at(end);
-        let unit = match tail.chars().next() {
-            None | Some('s') => 1,
-            Some('m') => 60,
-            Some('h') => 60 * 60,
-            Some('d') => 24 * 60 * 60,
-            Some(_) => return None,
-        };
-        seconds = number.parse::<u64>().ok()?.checked_mul(unit)?.checked_add(seconds)?;
-        rest = tail.get(1..).unwrap_or_default();
-    }
-    Some(seconds)
+    text.parse().ok().or_else(|| Some(millis(text).filter(|it| it % 1000 == 0)? / 1000))
+}
+
+fn millis(text: &str) -> Option<u64> {
+    // The library would read `5M` as months.
+    let duration = humantime::parse_duration(&text.to_ascii_lowercase()).ok()?;
+    duration.as_millis().try_into().ok().filter(|_| duration.subsec_nanos() % 1_000_000 == 0)
 }
 
 /// The unit of a setting that is a plain number.
@@ -61,11 +52,7 @@ pub fn in_unit(text: &str, unit: DurationUnit) -> Result<String, String> {
     if !text.ends_with(char::is_alphabetic) {
         return Ok(text.to_owned());
     }
-    let millis = match text.strip_suffix("ms") {
-        Some(number) => number.parse().ok(),
-        None => seconds(text).and_then(|seconds| seconds.checked_mul(1000)),
-    };
-    match millis {
+    match millis(text) {
         Some(millis) if millis % unit.millis() == 0 => Ok((millis / unit.millis()).to_string()),
         Some(_) => Err(format!("expected a whole number of {}", unit.name())),
         None => {
@@ -95,9 +82,12 @@ mod tests {
             ("90", Some(90)),
             ("1h30m", Some(5400)),
             ("30d", Some(2_592_000)),
-            ("", Some(0)),
+            ("5 Minutes", Some(300)),
+            ("5M", Some(300)),
+            ("500ms", None),
+            ("", None),
             ("d", None),
-            ("3w", None),
+            ("3x", None),
             ("99999999999999999999d", None),
             ("9999999999999999999d", None),
         ] {
@@ -116,7 +106,7 @@ mod tests {
             ("2s", Milliseconds, Some("2000")),
             ("48h", Days, Some("2")),
             ("30s", Days, None),
-            ("1.5s", Milliseconds, None),
+            ("1.5s", Milliseconds, Some("1500")),
             ("ms", Milliseconds, None),
             ("9999999999999999d", Days, None),
         ] {

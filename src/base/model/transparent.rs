@@ -27,8 +27,8 @@ pub const ANY_STATUS: &str = "default";
 pub const MAX_REQUEST_MIB: u32 = 1 << 20;
 /// The highest value of [`TIMEOUT_TAG`], which is a week.
 pub const MAX_TIMEOUT_SECONDS: u32 = 604_800;
-/// The value of [`MAX_REQUEST_TAG`] for an API without the tag.
-const DEFAULT_REQUEST_MIB: u64 = 10_240;
+/// The limit of a request's body for an API without [`MAX_REQUEST_TAG`], in bytes.
+pub const DEFAULT_REQUEST: u64 = 10 << 30;
 /// The value of [`TIMEOUT_TAG`] for an API without the tag.
 pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(3600);
 
@@ -77,7 +77,7 @@ impl Transparency {
     pub fn of(tags: &Strings) -> Option<Self> {
         let number = |tag: &str| tags.get(tag)?.parse::<u32>().ok().map(u64::from);
         is_transparent(tags).then(|| Self {
-            max_request: number(MAX_REQUEST_TAG).unwrap_or(DEFAULT_REQUEST_MIB) << 20,
+            max_request: number(MAX_REQUEST_TAG).map_or(DEFAULT_REQUEST, |it| it << 20),
             timeout: number(TIMEOUT_TAG).map(Duration::from_secs),
             host: tags.get(BACKEND_HOST_TAG).and_then(|it| BackendHost::parse(it)),
             credential_header: tags.get(CREDENTIAL_TAG).cloned(),

@@ -1,14 +1,17 @@
-//! `turnpike apply`, `diff` and `delete`: the commands for a file that describes an API.
+//! `turnpike apply`, `diff` and `delete`: the commands for the files that describe APIs.
 //!
 //! The node decides what has to change, and changes it. This module reads the files, and prints.
 
+mod choice;
+mod files;
 mod inputs;
 mod preview;
 
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, bail, ensure};
+use anyhow::{bail, ensure};
 use clap::Args;
 use clap::builder::Resettable;
 use serde_json::{Value, json};
@@ -17,9 +20,11 @@ use super::endpoint::Admin;
 use super::output::{self, Output, Progress};
 use super::remote::{Refused, Remote, encoded};
 use super::rollout_wait::{POLL, Wait, seconds};
-use inputs::{FileChoice, Secrecy};
+use choice::FileChoice;
+use files::Parsed;
+use inputs::Secrecy;
 use preview::Outcome;
-use turnpike_apply::{Applied, ApplyRequest, Review};
+use turnpike_apply::{Applied, ApplyRequest, Preview, Subject};
 use turnpike_import::fate::{self, Fate};
 use turnpike_import::url_of;
 use turnpike_model::json::text;
@@ -31,10 +36,10 @@ const COMPLETION_POLL: Duration = Duration::from_millis(250);
 /// The exit status of `diff` if the cluster differs from the file.
 const DIFFERS: u8 = 3;
 
-/// Create or update an API from a file, after showing the changes.
+/// Create or update APIs from files, after showing the changes.
 ///
-/// The file needs only a name and a backend. It can add keys, plans, tokens, CORS, limits, a domain
-/// name and a rollout, with other values for each environment.
+/// A file needs only a name and a backend. It can add keys, plans, tokens, CORS, limits, a domain
+/// name and a rollout, with other values for each environment. All files are applied together, or none.
 #[derive(Args)]
 #[command(mut_arg("wait", |wait| wait.requires(Resettable::Reset)))]
 #[command(mut_arg("file", |file| file.required(false).required_unless_present("print_schema")))]
@@ -52,7 +57,7 @@ pub(super) struct Apply {
     /// Apply even if that lets more callers in because the file lacks a setting, such as `auth` or `allow`.
     #[arg(long)]
     allow_unprotected: bool,
-    /// Only check the file and all its environments, without a cluster or secrets.
+    /// Only check the files in all environments and run their tests, without a cluster or secrets.
     #[arg(long, conflicts_with = "wait")]
     check: bool,
     /// Wait this long for an upgrade of the cluster that the apply needs [default: fail at once].
@@ -68,9 +73,9 @@ pub(super) struct Apply {
     output: Output,
 }
 
-/// Show what applying a file would change.
+/// Show what applying files would change.
 ///
-/// The exit status is 0 if the cluster matches the file, and 3 if it does not.
+/// The exit status is 0 if the cluster matches the files, and 3 if it does not.
 #[derive(Args)]
 pub(super) struct Diff {
     #[command(flatten)]
@@ -84,10 +89,13 @@ pub(super) struct Diff {
 
 /// Delete a service, by its file or its name. Its keys and their usage stay.
 #[derive(Args)]
-#[command(mut_arg("file", |file| file.value_name("FILE|NAME").help("The service's file, or its name")))]
 pub(super) struct Delete {
-    #[command(flatten)]
-    file: FileChoice,
+    /// The service's file, or its name.
+    #[arg(value_name = "FILE|NAME")]
+    file: PathBuf,
+    /// One of the file's environments [default: the settings at its top level].
+    #[arg(long, value_name = "NAME")]
+    env: Option<String>,
     /// Delete the API without confirmation.
     #[arg(long)]
     yes: bool,
@@ -103,57 +111,88 @@ impl Apply {
         if self.print_schema {
             return Ok(output::json(&turnpike_api_file::schema())?);
         } else if self.check {
-            let names = self.file.check()?;
-            return self
-                .output
-                .print(&json!({"apis": names}), format!("valid: {}", names.join(", ")));
+            let checked = self.file.check().await?;
+            return self.output.print(
+                &json!({"apis": checked.names, "tests": checked.tests}),
+                preview::checked(&checked),
+            );
         }
-        let ((name, mut request), remote) =
-            (self.file.read(Secrecy::Required)?, self.admin.remote()?);
+        let (mut request, remote) =
+            (self.file.request(Secrecy::Required).await?, self.admin.remote()?);
         (request.yes, request.allow_unprotected) = (self.yes, self.allow_unprotected);
         request.remove_plans_with_keys = self.remove_plans_with_keys;
-        let mut review = self.send(&remote, &name, &request).await?;
-        review.warnings.iter().for_each(|it| self.file.warn(it));
-        match self.output {
-            Output::Table => output::say(preview::lines(&name, &review)),
-            Output::Json => preview::warn_of_openings(&review),
+        let (mut outcomes, mut others) = (Vec::new(), Vec::new());
+        for mut review in self.confirmed(&remote, request).await?.reviews {
+            let Some(applied) = review.applied.take() else {
+                others.push(review);
+                continue;
+            };
+            let url = url_of(&remote, &applied.api, &applied.stage, true).await;
+            let fate = if applied.is_live { Fate::Live } else { Fate::Pending };
+            outcomes.push(Outcome { review, applied, url, fate });
         }
-        if let Some(why) = &review.refusal {
-            bail!("{why}; nothing was changed");
-        } else if review.applied.is_none() {
-            if self.output == Output::Json {
-                output::mention(preview::lines(&name, &review));
-            }
-            ensure!(
-                output::confirm("Apply these changes?")?,
-                "the apply was canceled; nothing was changed"
+        // The output comes first even after a rollback, because it names the APIs.
+        let (mut failures, is_single) = (Vec::new(), self.file.is_single() && others.is_empty());
+        for outcome in &mut outcomes {
+            let failure = self.finish(&remote, outcome).await.err();
+            failures.extend(
+                failure.map(
+                    |it| {
+                        if is_single { it } else { it.context(outcome.review.name.clone()) }
+                    },
+                ),
             );
-            request.confirms = Some(review.token.clone());
-            review.applied = self.send(&remote, &name, &request).await?.applied;
         }
-        let applied = review.applied.take();
-        let applied = applied.context(
-            "the API has changed since the preview; nothing was changed, so apply again",
-        )?;
-        let url = url_of(&remote, &applied.api, &applied.stage, true).await;
-        let fate = if applied.is_live { Fate::Live } else { Fate::Pending };
-        let mut outcome = Outcome { name, review, applied, url, fate };
-        // The output comes first even after a rollback, because it names the API.
-        let finished = self.finish(&remote, &mut outcome).await;
-        self.output.print(&outcome.to_json(), outcome.lines())?;
-        finished
+        match &outcomes[..] {
+            [only] if is_single => self.output.print(&only.to_json(), only.lines())?,
+            all => self.output.print(
+                &preview::outcomes_to_json(all, &others),
+                preview::outcome_lines(all, &others),
+            )?,
+        }
+        let last = failures.pop();
+        failures.iter().for_each(|it| output::mention(output::lines([format!("error: {it:#}")])));
+        last.map_or(Ok(()), Err)
     }
 
-    async fn send(
+    /// Shows the changes, and applies them once they are confirmed.
+    async fn confirmed(
         &self,
         remote: &Remote,
-        name: &str,
-        request: &ApplyRequest,
-    ) -> anyhow::Result<Review> {
+        mut request: ApplyRequest,
+    ) -> anyhow::Result<Preview> {
+        let first = self.send(remote, &request).await?;
+        let lines = preview::lines(&first, self.file.is_single());
+        match self.output {
+            Output::Table => output::say(&lines),
+            Output::Json => first.reviews.iter().for_each(preview::warn_of_openings),
+        }
+        let refusals = preview::refusals(&first, self.file.is_single());
+        if !refusals.is_empty() {
+            bail!("{}; nothing was changed", files::several(refusals));
+        } else if first.is_applied {
+            return Ok(first);
+        } else if self.output == Output::Json {
+            output::mention(lines);
+        }
+        ensure!(
+            output::confirm("Apply these changes?")?,
+            "the apply was canceled; nothing was changed"
+        );
+        request.confirms = Some(first.token);
+        let second = self.send(remote, &request).await?;
+        ensure!(
+            second.is_applied,
+            "the API has changed since the preview; nothing was changed, so apply again"
+        );
+        Ok(second)
+    }
+
+    async fn send(&self, remote: &Remote, request: &ApplyRequest) -> anyhow::Result<Preview> {
         let (start, progress) = (Instant::now(), Progress::new());
         loop {
             let is_patient = self.upgrade_timeout.is_some_and(|it| start.elapsed().as_secs() < it);
-            match review(remote, "PUT", name, request).await {
+            match compare(remote, "PUT", request).await {
                 Err(error)
                     if is_patient && error.downcast_ref().is_some_and(Refused::needs_upgrade) =>
                 {
@@ -169,7 +208,7 @@ impl Apply {
     async fn finish(
         &self,
         remote: &Remote,
-        Outcome { name, applied, fate, .. }: &mut Outcome,
+        Outcome { review, applied, fate, .. }: &mut Outcome,
     ) -> anyhow::Result<()> {
         if self.wait.wait && !applied.is_live {
             let path = fate::path(&applied.api, &applied.stage);
@@ -190,7 +229,7 @@ impl Apply {
             progress.show_or_log(&format!("waiting for {awaited}"));
             tokio::time::sleep(COMPLETION_POLL).await;
             let Applied { awaits, problem, portal_url, is_live, .. } =
-                serde_json::from_value(remote.get(&path(name)).await?)?;
+                serde_json::from_value(remote.get(&path(&review.name)).await?)?;
             // Another apply may have started the next rollout.
             (applied.awaits, applied.problem, applied.portal_url) =
                 (awaits.filter(|_| is_live), problem, portal_url);
@@ -201,30 +240,51 @@ impl Apply {
 
 impl Diff {
     pub(super) async fn run(&self) -> anyhow::Result<ExitCode> {
-        let (name, request) = self.file.read(Secrecy::Optional)?;
-        let review = review(&self.admin.remote()?, "POST", &name, &request).await?;
-        review.warnings.iter().for_each(|it| self.file.warn(it));
-        let is_same = review.differences.is_empty();
-        let result = json!({
-            "api": review.api,
-            "matches": is_same,
-            "differences": review.differences,
-            "notes": review.notes,
-        });
-        self.output.print(&result, preview::lines(&name, &review))?;
+        let request = self.file.request(Secrecy::Optional).await?;
+        let found = compare(&self.admin.remote()?, "POST", &request).await?;
+        let is_same = found.reviews.iter().all(|it| it.differences.is_empty());
+        let result = match &found.reviews[..] {
+            [only] if self.file.is_single() && only.subject == Subject::Service => {
+                preview::review_to_json(only)
+            }
+            all => preview::reviews_to_json(all),
+        };
+        self.output.print(&result, preview::lines(&found, self.file.is_single()))?;
+        for refusal in preview::refusals(&found, self.file.is_single()) {
+            output::mention(output::lines([format!(
+                "warning: an apply would be refused: {refusal}"
+            )]));
+        }
         Ok(if is_same { ExitCode::SUCCESS } else { ExitCode::from(DIFFERS) })
     }
 }
 
 impl Delete {
+    /// The service's name, and the query that names its file.
+    fn service(&self) -> anyhow::Result<(String, String)> {
+        ensure!(
+            !self.file.is_dir() || !self.file.to_string_lossy().contains(['.', '/']),
+            "expected one file or the name of a service, but this is a folder"
+        );
+        if let Some(name) =
+            self.file.to_str().filter(|it| !it.contains(['.', '/']) && !self.file.is_file())
+        {
+            return Ok((
+                self.env.as_ref().map_or(name.to_owned(), |it| format!("{name}-{it}")),
+                String::new(),
+            ));
+        }
+        let parsed = Parsed::read(&self.file)?;
+        ensure!(
+            parsed.file.name().is_some(),
+            "the file has shared plans; to remove them, apply it with `plans: {{}}`"
+        );
+        let file = parsed.select(self.env.as_deref())?;
+        Ok((file.name(), format!("?baseName={}", file.base_name)))
+    }
+
     pub(super) async fn run(&self) -> anyhow::Result<()> {
-        let (name, query) = match self.file.service_name() {
-            Some(name) => (name, String::new()),
-            None => self
-                .file
-                .select()
-                .map(|(file, _)| (file.name(), format!("?baseName={}", file.base_name)))?,
-        };
+        let (name, query) = self.service()?;
         let remote = self.admin.remote()?;
         if !self.yes && !output::confirm(&format!("Delete the API {name}?"))? {
             bail!("the deletion was canceled; nothing was changed");
@@ -250,11 +310,13 @@ pub(super) fn path(name: &str) -> String {
     format!("/_turnpike/services/{}", encoded(name))
 }
 
-async fn review(
-    remote: &Remote,
-    method: &str,
-    name: &str,
-    request: &ApplyRequest,
-) -> anyhow::Result<Review> {
-    Ok(serde_json::from_value(remote.call(method, &path(name), Some(json!(request))).await?)?)
+/// Sends the files to the node, and prints their warnings unless a preview has done so.
+async fn compare(remote: &Remote, method: &str, request: &ApplyRequest) -> anyhow::Result<Preview> {
+    let found: Preview = serde_json::from_value(
+        remote.call(method, "/_turnpike/services", Some(json!(request))).await?,
+    )?;
+    for review in found.reviews.iter().filter(|_| request.confirms.is_none()) {
+        review.warnings.iter().for_each(|it| files::warn(&review.file, it));
+    }
+    Ok(found)
 }

@@ -54,7 +54,7 @@ async fn ask(config: &Config) -> anyhow::Result<[Value; 5]> {
         secret_access_key: "none".to_owned(),
     });
     let endpoint = format!("http://{}", from_here(config.admin));
-    let remote = Remote::new(&endpoint, credentials, None, &config.region)?;
+    let remote = Remote::new(&endpoint, credentials.into(), &config.region)?;
     let status = remote.get(STATUS).await?;
     // If one of these calls fails, the status must still be checked, because it may show the cause.
     let optional = async |path: &str| {

@@ -91,7 +91,7 @@ impl Arguments {
             return Ok(());
         };
         let (source, remote) = (Side::of_profile(profile, self.rate)?, self.admin.remote()?);
-        let target = Side::of_node(remote.endpoint(), remote.session(), source.region())?;
+        let target = Side::of_node(remote.endpoint(), remote.session().await?, source.region())?;
         let migration = Migration::connect(source, target).await?;
         let (from, verb) = (&migration.from, if self.dry_run { "comparing" } else { "copying" });
         output::mention(format!(

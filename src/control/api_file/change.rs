@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 
 use crate::difference::{SettingDifference, SettingValues, Timing, words};
 use crate::pattern::RoutePattern;
+use crate::routes::is_within;
 use crate::wanted::WantedApi;
 use crate::{omissions, terms};
 use turnpike_model::access::{ApiOpening, CorsMember, Opening, RateLimit, RouteOpening};
@@ -94,6 +95,13 @@ fn differences(before: &Service, after: &Service, openings: &[Opening]) -> Vec<S
     };
     found.retain(|it| !(is_whole && is_detail(&it.setting)));
     found.extend(RouteChanges::new(before, after, openings).all());
+    // A backend without verification can be impersonated.
+    let is_lax =
+        |value: &Option<String>| value.as_ref().is_some_and(|it| it.contains("verify: false"));
+    found
+        .iter_mut()
+        .filter(|it| is_lax(&it.after) && !is_lax(&it.before))
+        .for_each(|it| it.opens_access = true);
     if before.document != after.document || (found.is_empty() && before != after) {
         let (setting, what) = if before.document == after.document {
             ("routes", "details")
@@ -159,6 +167,13 @@ impl<'a> RouteChanges<'a> {
                 }
                 Opening::Route { from, to, what: RouteOpening::Rate(_) } => {
                     ([from, to], &["rate", "burst"])
+                }
+                Opening::Route { from, to, what: RouteOpening::Allow } => ([from, to], &["allow"]),
+                Opening::Route { from, to, what: RouteOpening::PerAddress } => {
+                    ([from, to], &["limits.per-address"])
+                }
+                Opening::Route { from, to, what: RouteOpening::Rejection } => {
+                    ([from, to], &["respond"])
                 }
                 Opening::Route { from, to, .. } => ([from, to], &["auth"]),
             };
@@ -231,7 +246,15 @@ impl<'a> RouteChanges<'a> {
                 let mut opened = self.opened.get(key.as_str()).into_iter().flatten();
                 group.opens_access |= opened.any(|start| group.setting.starts_with(start))
                     || (self.exposes_credential && group.setting.starts_with("backend-credential"));
-                if group.setting == "auth" && old.auth.admits_more_than(&new.auth) {
+                let rejects = match group.setting.as_str() {
+                    "auth" => old.auth.admits_more_than(&new.auth),
+                    "allow" => {
+                        !is_within(self.services[0].allow_of(old), self.services[1].allow_of(new))
+                    }
+                    "respond" => new.own_status() >= Some(400),
+                    _ => false,
+                };
+                if rejects {
                     group.rejects.push(known.to_string());
                 }
                 group.routes.push(key.clone());

@@ -63,7 +63,7 @@ impl<'a> FileCosts<'a> {
                 in_units().find(|(_, plan)| plan.quota.is_some_and(|it| it.0 < cost.reserve()));
             let problem = if !self.used.contains(layer.key) {
                 "this has no effect, because the route requires no key".to_owned()
-            } else if in_units().next().is_none() {
+            } else if in_units().next().is_none() && self.file.shared_plans.is_empty() {
                 "this has no effect, because no plan counts units; write a quota such as 1000 \
                  units/day"
                     .to_owned()

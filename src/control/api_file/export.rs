@@ -9,12 +9,23 @@ use crate::pattern::RoutePattern;
 use crate::routes::beside;
 use crate::terms;
 use turnpike_model::access::{PatternRouter, Routing};
-use turnpike_model::json::items_mut;
+use turnpike_model::json::{items_mut, without_nulls};
 use turnpike_model::service::{Service, ServiceRoute, origin_of};
 
-/// The settings that a route gets from the entries that cover it, each with the value that undoes it.
-const INHERITED: [(&str, Option<&str>); 4] =
-    [("auth", None), ("backend", None), ("cost", Some("1")), ("validate", Some("true"))];
+/// The settings that a route gets from the entries that cover it, each with the value that undoes it,
+/// unless the service has its own.
+const INHERITED: [(&str, Option<&str>); 10] = [
+    ("auth", None),
+    ("backend", None),
+    ("cost", Some("1")),
+    ("validate", Some("true")),
+    ("allow", Some("off")),
+    ("limits.body", Some("off")),
+    ("limits.timeout", Some("off")),
+    ("redirect", Some("off")),
+    ("respond", Some("off")),
+    ("rewrite", Some("off")),
+];
 /// A larger document stays on one line, so that the file is within its limit.
 const MAX_INDENTED: usize = 256 << 10;
 const CREDENTIAL: &str = "backend-credential.header";
@@ -33,14 +44,18 @@ pub fn write_file(name: &str, service: &Service, others: &SettingValues) -> Stri
     top.retain(|name, value| match name.as_str() {
         "auth" | "backend" | "validate" | CREDENTIAL => true,
         name => {
-            name.starts_with("headers.") && routes.values().all(|it| it.1.get(name) == Some(value))
+            name.starts_with("headers.request.")
+                && routes.values().all(|it| it.1.get(name) == Some(value))
         }
     });
     let entries = entries(service, &routes, (usual, &top));
     if top.contains_key(CREDENTIAL) {
         top.extend([credential("")]);
     }
-    let start = json!({"name": name, "backend": top.remove("backend")});
+    let unlisted = (service.document.is_none() && !service.has_all_paths()).then_some("reject");
+    let start = without_nulls(
+        json!({"name": name, "backend": top.remove("backend"), "unlisted": unlisted}),
+    );
     let mut file =
         nested(start, top.into_iter().chain(terms::of_service(service)).chain(others.clone()));
     if entries != json!({}) {
@@ -71,7 +86,9 @@ fn entries(
         let found = routes.iter().filter(|(_, it)| it.1.get(name) != top.get(name));
         Vec::from_iter(
             found
-                .flat_map(|(it, _)| [Some((*it).clone()), (name == "auth").then(|| beside(it))])
+                .flat_map(|(it, _)| {
+                    [Some((*it).clone()), ["auth", "allow"].contains(&name).then(|| beside(it))]
+                })
                 .flatten(),
         )
     });
@@ -79,6 +96,8 @@ fn entries(
         .each_ref()
         .map(|all| PatternRouter::new(Routing::GreedyLast, all.iter().map(|it| (it, &()))));
     let (mut entries, mut variables) = (json!({}), BTreeMap::new());
+    let (of_service, has_all_paths) =
+        (terms::of_service(service), top.contains_key("backend") && service.has_all_paths());
     for (pattern, (route, values)) in routes {
         let mut own = values.clone();
         own.retain(|name, value| top.get(name) != Some(value));
@@ -87,15 +106,11 @@ fn entries(
             // A narrower entry does not affect a route, which must then follow the top level's changes.
             let affects = |other: &RoutePattern| other.is_same(pattern) || !pattern.covers(other);
             if is_possible && others.overlapping(pattern).iter().any(|it| affects(it.0)) {
-                own.insert(
-                    (*name).to_owned(),
-                    values.get(*name).cloned().unwrap_or(json!(default)),
-                );
+                let value = values.get(*name).or(of_service.get(*name)).cloned();
+                own.extend(value.or(default.map(Value::from)).map(|it| ((*name).to_owned(), it)));
             }
         }
-        if route.rate.as_ref().is_some_and(|it| it.bucket != pattern.to_string()) {
-            own.retain(|name, _| name != "rate" && name != "burst");
-        }
+        remove_shared_limits(&mut own, pattern, route);
         if let Some(header) = own_credential(service, route, usual) {
             let count = variables.len();
             let secret = (&route.credential_owner, service.origins_of(&route.backend));
@@ -105,13 +120,23 @@ fn entries(
         }
         let is_usual = match &service.document {
             Some(_) => route.documentation.is_some(),
-            None => RoutePattern::all_paths().iter().any(|it| it.is_same(pattern)),
+            None => has_all_paths && RoutePattern::all_paths().iter().any(|it| it.is_same(pattern)),
         };
         if !own.is_empty() || !is_usual {
             entries[pattern.to_string()] = nested(json!({}), own);
         }
     }
     entries
+}
+
+/// Leaves a limit that routes share to the entry that has set it.
+fn remove_shared_limits(own: &mut SettingValues, pattern: &RoutePattern, route: &ServiceRoute) {
+    if route.rate.as_ref().is_some_and(|it| it.bucket != pattern.to_string()) {
+        own.retain(|name, _| name != "rate" && name != "burst");
+    }
+    if route.per_address.iter().flatten().any(|it| it.owner != pattern.shape()) {
+        own.remove("limits.per-address");
+    }
 }
 
 /// A route's settings. With a document, a backend needs a slash, or it would get the document's base path.

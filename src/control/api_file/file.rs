@@ -6,30 +6,34 @@ use std::fmt;
 use serde_json::{Value, json};
 use serde_path_to_error::Segment;
 
-use crate::forms::AnyForm;
-use crate::schema::{NEVER_OFF, WITH_ENTRIES};
-use crate::settings::Settings;
+use crate::forms::{AnyForm, Several};
+use crate::schema::{NEVER_OFF, SHARED, WITH_ENTRIES};
+use crate::settings::{Portal, Settings, Unlisted};
 use crate::values::{flag, suggestion};
 use crate::yaml::{self, FileError, Lines, Path};
 use turnpike_model::json::{children, members, take};
-use turnpike_model::service::MAX_ROUTES;
+use turnpike_model::service::{MAX_ROUTES, ServiceAddress};
 
 const ENVIRONMENTS: &str = "environments";
+/// The start of the error for a document that is known to be no API file.
+const OTHER_KIND: &str = "expected a name and a backend, but this is ";
 /// Maximum number of plans.
 pub(crate) const MAX_PLANS: usize = 50;
 /// Maximum number of entries of each long setting.
-const LIMITS: [(&str, usize); 5] = [
+const LIMITS: [(&str, usize); 6] = [
     ("allow", 10_000),
     ("deny", 10_000),
     (ENVIRONMENTS, 100),
     ("plans", MAX_PLANS),
     ("routes", MAX_ROUTES),
+    ("tests", 2500),
 ];
 
 /// A file whose keys and values are valid.
 pub struct ApiFile {
     root: Value,
     lines: Lines,
+    /// Empty if the file has what services share.
     name: String,
 }
 
@@ -40,6 +44,8 @@ pub struct Environment {
     /// The environment's name.
     pub label: Option<String>,
     pub(crate) settings: Settings,
+    /// The names of the shared plans, which `settings` lacks.
+    pub shared_plans: Vec<String>,
     /// The keys of `routes` as they are written.
     pub(crate) route_keys: Vec<String>,
     /// Whether the top level or the environment has plans, even if the environment turns them off.
@@ -57,7 +63,7 @@ impl ApiFile {
             return Err(FileError("the file is empty; it needs a name and a backend".to_owned()));
         }
         if let Some(kind) = other_kind(&root) {
-            return Err(FileError(format!("expected a name and a backend, but this is {kind}")));
+            return Err(FileError(format!("{OTHER_KIND}{kind}")));
         }
         check_counts(&root, &lines)?;
         fill_blanks(&mut root, &mut Vec::new(), &lines)?;
@@ -66,14 +72,35 @@ impl ApiFile {
         let environments = written.get_mut(ENVIRONMENTS).and_then(Value::as_object_mut);
         for (_, environment) in environments.into_iter().flatten() {
             *environment = without_switched_off(environment.take());
+            take_shared(environment);
         }
+        take_shared(&mut written);
         let settings = deserialize(written).map_err(|(path, why)| lines.error(&path, why))?;
         for (label, environment) in members(&root[ENVIRONMENTS]) {
             check_environment(environment, &root, &lines, label)?;
         }
-        let name =
-            settings.name.ok_or_else(|| FileError("add a name, such as `name: shop`".into()))?;
-        Ok(Self { root, lines, name: name.0 })
+        let has_only =
+            |it: &Value, keys: &[&str]| members(it).all(|(key, _)| keys.contains(&key.as_str()));
+        let is_shared = has_only(&root, &["plans", "portal", ENVIRONMENTS])
+            && members(&root[ENVIRONMENTS]).all(|(_, it)| has_only(it, &["plans", "portal"]));
+        let name = settings.name.map(|it| it.0).or(is_shared.then(String::new)).ok_or_else(|| {
+            FileError("add a name, such as `name: shop`; a file without one has only shared plans and their portal".into())
+        })?;
+        Ok(Self { root, lines, name })
+    }
+
+    /// The file's `name`, unless it has what services share.
+    pub fn name(&self) -> Option<&str> {
+        Some(self.name.as_str()).filter(|it| !it.is_empty())
+    }
+
+    /// The settings that an apply of an environment takes, unless the file has only other environments.
+    /// A file without environments is the same in all.
+    pub fn choose(&self, label: Option<&str>) -> Result<Option<Environment>, FileError> {
+        let own = label.filter(|label| self.environments().any(|it| it == *label));
+        let is_for_all = self.name.is_empty() || self.environments().next().is_none();
+        let is_chosen = is_for_all || own.is_some() || label.is_none() && self.has_backend();
+        is_chosen.then(|| self.select(own)).transpose()
     }
 
     /// The names of the file's environments.
@@ -84,13 +111,15 @@ impl ApiFile {
     /// Whether the top-level settings describe an API without an environment.
     pub fn has_backend(&self) -> bool {
         self.root.get("backend").is_some()
+            || members(&self.root[ENVIRONMENTS]).all(|it| it.1.get("backend").is_none())
     }
 
     /// The settings of an environment, or else those at the top level.
     pub fn select(&self, label: Option<&str>) -> Result<Environment, FileError> {
         let mut merged = without_switched_off(self.root.clone());
         let mut environments = take(&mut merged, ENVIRONMENTS);
-        let inherits_plans = members(&merged["plans"]).next().is_some();
+        // An empty `plans` requires keys too, because Helm drops the entries without a value.
+        let inherits_plans = merged.get("plans").is_some();
         let mut switched_off = paths_of_off(&self.root);
         if let Some(label) = label {
             let own = take(&mut environments, label);
@@ -108,12 +137,25 @@ impl ApiFile {
                 merge(&mut merged[key], value, depth);
             }
         }
-        let merged = without_switched_off(merged);
+        let mut merged = without_switched_off(merged);
+        let (has_plans, shared_plans) =
+            (inherits_plans || merged.get("plans").is_some(), take_shared(&mut merged));
         let route_keys = members(&merged["routes"]).map(|(key, _)| key.clone()).collect();
-        let settings = deserialize(merged).map_err(|(path, why)| self.lines.error(&path, why))?;
-        let (base_name, label) = (self.name.clone(), label.map(str::to_owned));
-        let (has_plans, lines) = (inherits_plans || !settings.plans.is_empty(), self.lines.clone());
-        Ok(Environment { base_name, label, settings, route_keys, has_plans, switched_off, lines })
+        let mut settings =
+            deserialize(merged).map_err(|(path, why)| self.lines.error(&path, why))?;
+        settings.plans.retain(|name, _| !shared_plans.contains(&name.0));
+        let (base_name, label, lines) =
+            (self.name.clone(), label.map(str::to_owned), self.lines.clone());
+        Ok(Environment {
+            base_name,
+            label,
+            settings,
+            shared_plans,
+            route_keys,
+            has_plans,
+            switched_off,
+            lines,
+        })
     }
 }
 
@@ -131,6 +173,32 @@ impl Environment {
             .any(|path| keys.get(..path.len()).is_some_and(|start| path[..] == *start))
     }
 
+    /// The name of the stage.
+    pub fn stage(&self) -> &str {
+        self.settings.stage.as_ref().map_or("live", |it| &it.0)
+    }
+
+    /// The addresses at domain names.
+    pub fn addresses(&self) -> impl Iterator<Item = &ServiceAddress> {
+        Several::of(&self.settings.domain).iter().flat_map(|it| &it.name.items).map(|it| &it.0)
+    }
+
+    /// Whether the file itself has a plan with this name.
+    pub fn names_plan(&self, name: &str) -> bool {
+        self.settings.plans.keys().any(|it| it.0 == name)
+    }
+
+    /// The portal that shows the API.
+    pub fn portal(&self) -> Option<&Portal> {
+        self.settings.portal.as_deref()
+    }
+
+    /// Whether requests without a route reach the backend.
+    pub(crate) fn forwards_unlisted(&self) -> bool {
+        let by_default = self.settings.openapi.is_none() && self.settings.backend.is_some();
+        self.settings.unlisted.map_or(by_default, |it| it == Unlisted::Forward)
+    }
+
     /// An error about a setting, with the line on which the environment or the top level has it.
     pub fn error(&self, keys: &[&str], problem: impl fmt::Display) -> FileError {
         let path: Path = keys.iter().map(|key| (*key).to_owned()).collect();
@@ -138,6 +206,13 @@ impl Environment {
         let own = [&[ENVIRONMENTS.to_owned(), label.clone()], &path[..]].concat();
         let is_inherited = !self.lines.has(&own) && self.lines.has(&path);
         self.lines.error(if is_inherited { &path } else { &own }, problem)
+    }
+}
+
+impl FileError {
+    /// Whether the file is a document of another kind, which may be in a folder of API files.
+    pub fn is_of_other_kind(&self) -> bool {
+        self.0.starts_with(OTHER_KIND)
     }
 }
 
@@ -162,6 +237,8 @@ fn check_counts(root: &Value, lines: &Lines) -> Result<(), FileError> {
 fn other_kind(root: &Value) -> Option<&'static str> {
     if root.get("paths").is_some() && root.get("info").is_some() {
         Some("an OpenAPI document; name it in the key openapi, or use `turnpike import`")
+    } else if root.get("$schema").is_some() && root.get("properties").is_some() {
+        Some("a JSON Schema")
     } else {
         root.get("Resources").map(|_| "a template; use `aws cloudformation deploy`")
     }
@@ -248,6 +325,21 @@ fn without_switched_off(mut settings: Value) -> Value {
     settings
 }
 
+/// Returns the names of the shared plans, and gives each an empty entry, so that its name is checked.
+fn take_shared(settings: &mut Value) -> Vec<String> {
+    let Some(plans) = settings.get_mut("plans") else { return Vec::new() };
+    let names: Option<Vec<String>> = match &*plans {
+        Value::String(name) => Some(vec![name.clone()]),
+        Value::Array(names) => names.iter().map(|it| it.as_str().map(str::to_owned)).collect(),
+        all => Some(members(all).filter(|it| it.1 == SHARED).map(|it| it.0.clone()).collect()),
+    };
+    if names.is_some() && !plans.is_object() {
+        *plans = json!({});
+    }
+    names.iter().flatten().for_each(|name| plans[name] = json!({}));
+    names.unwrap_or_default()
+}
+
 fn check_environment(
     own: &Value,
     root: &Value,
@@ -278,8 +370,12 @@ fn merge(base: &mut Value, own: &Value, depth: usize) {
         return base.clone_from(own);
     }
     for (key, value) in members(own) {
-        // A route's headers are merged like those of the API.
-        let below = if key == "headers" && value.is_object() { 2 } else { depth - 1 };
+        // A route's headers and limits are merged like those of the API.
+        let below = match key.as_str() {
+            "headers" if value.is_object() => 2,
+            "limits" if value.is_object() => 1,
+            _ => depth - 1,
+        };
         merge(&mut base[key], value, below);
     }
 }
@@ -306,6 +402,13 @@ fn reword(message: &str) -> String {
             "rate" | "burst" | "body" | "timeout" | "per-address" if is_top_level => {
                 "put it below the key limits".to_owned()
             }
+            "body" | "timeout" | "per-address" if message.contains("`rewrite`") => {
+                "put it below the key limits".to_owned()
+            }
+            "redirect" | "respond" | "rewrite" if is_top_level => {
+                "put it into an entry of routes, such as /{rest+}".to_owned()
+            }
+            "verify" if message.contains("`ca`") => "put it beside the key tls".to_owned(),
             "quota" if is_top_level => "put it into a plan, below the key plans".to_owned(),
             "env" | "envs" if is_top_level => "did you mean environments?".to_owned(),
             _ => suggestion(first, quoted),

@@ -1,4 +1,4 @@
-//! The shapes that settings can have: a mapping with a short form, and one value or a list.
+//! The shapes that settings can have: a mapping with a short form, one value or a list, and `off`.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -28,7 +28,7 @@ pub(crate) trait Section: DeserializeOwned {
 }
 
 /// A [`Section`] in any of its forms.
-#[derive(Clone, Default)]
+#[derive(Clone, Default, PartialEq)]
 pub(crate) struct AnyForm<T>(pub(crate) T);
 
 impl<T> Deref for AnyForm<T> {
@@ -134,6 +134,13 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for SeveralVisitor<T> {
         }
         Ok(Several { items, is_list: true })
     }
+
+    fn visit_map<A: MapAccess<'de>>(self, entries: A) -> Result<Self::Value, A::Error> {
+        Ok(Several {
+            items: vec![T::deserialize(MapAccessDeserializer::new(entries))?],
+            is_list: false,
+        })
+    }
 }
 
 impl<T: JsonSchema> JsonSchema for Several<T> {
@@ -148,5 +155,61 @@ impl<T: JsonSchema> JsonSchema for Several<T> {
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
         let item = generator.subschema_for::<T>();
         json_schema!({"anyOf": [item, {"type": "array", "items": item, "minItems": 1}]})
+    }
+}
+
+/// A value, or `None` for `off`, which also undoes what a wider entry of `routes` sets.
+#[derive(Clone)]
+pub(crate) struct OrOff<T>(pub(crate) Option<T>);
+
+impl<T> OrOff<T> {
+    /// The value of a setting that may also be absent.
+    pub(crate) fn of(setting: &Option<Self>) -> Option<&T> {
+        setting.as_ref()?.0.as_ref()
+    }
+}
+
+impl<'de, T: Deserialize<'de>> Deserialize<'de> for OrOff<T> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_any(OrOffVisitor(PhantomData)).map(Self)
+    }
+}
+
+struct OrOffVisitor<T>(PhantomData<T>);
+
+impl<'de, T: Deserialize<'de>> Visitor<'de> for OrOffVisitor<T> {
+    type Value = Option<T>;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a value or off")
+    }
+
+    fn visit_str<E: Error>(self, text: &str) -> Result<Self::Value, E> {
+        // Helm turns `off` into `false`.
+        (!["off", "false"].contains(&text))
+            .then(|| T::deserialize(text.into_deserializer()))
+            .transpose()
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, items: A) -> Result<Self::Value, A::Error> {
+        T::deserialize(SeqAccessDeserializer::new(items)).map(Some)
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, entries: A) -> Result<Self::Value, A::Error> {
+        T::deserialize(MapAccessDeserializer::new(entries)).map(Some)
+    }
+}
+
+impl<T: JsonSchema> JsonSchema for OrOff<T> {
+    fn inline_schema() -> bool {
+        true
+    }
+
+    fn schema_name() -> Cow<'static, str> {
+        format!("OrOff{}", T::schema_name()).into()
+    }
+
+    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+        json_schema!({"anyOf": [generator.subschema_for::<T>(), {"enum": ["off", false]}]})
     }
 }

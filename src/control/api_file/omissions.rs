@@ -20,11 +20,13 @@ struct Change<'a> {
 
 /// The openings by omission, in words that follow "it would".
 pub(crate) fn find(api: &WantedApi, served: &Service, openings: &[Opening]) -> Vec<String> {
-    let has_lost_document = api.file.openapi().is_none()
+    let publishes_all = api.file.settings.unlisted.is_none()
+        && api.file.forwards_unlisted()
         && !api.file.is_off(&["openapi"])
         && !served.routes.is_empty()
         && !served.has_all_paths();
-    let of_document = has_lost_document.then(|| "publish all paths, without `openapi`".to_owned());
+    let of_document =
+        publishes_all.then(|| "publish all paths, without `openapi` or `unlisted`".to_owned());
     let Some(all) = RouteLayer::all(&api.file).ok().filter(|_| !openings.is_empty()) else {
         return Vec::from_iter(of_document);
     };
@@ -68,29 +70,56 @@ impl<'a> Change<'a> {
                 let has_scopes = token.is_some_and(|it| !it.scopes.is_empty());
                 (has_scopes && self.has_new_auth(&from, &to)) || is_off("auth")
             }
-            RouteOpening::Input(_) => self.api.file.is_off(&["headers"]) || is_off("headers"),
-            RouteOpening::Rate(_) => {
-                let [new, old] =
-                    [(&self.api.service, &to), (self.served, &from)].map(|(service, route)| {
-                        service.routes.get(route).and_then(|it| it.rate.as_ref())
-                    });
-                let has_usual =
-                    self.api.service.rate.is_some() || self.api.file.is_off(&["limits", "rate"]);
-                let is_stated = match new {
-                    // A route that falls back on the rate of a wider entry has only lost its own line.
-                    Some(new) => {
-                        let bucket = RoutePattern::of_key(&new.bucket);
-                        old.is_none_or(|it| RoutePattern::of_key(&it.bucket).is_same(&bucket))
-                            || self
-                                .served
-                                .routes
-                                .get(&bucket)
-                                .is_none_or(|it| it.rate.as_ref() != Some(new))
-                    }
-                    None => old.is_none() && has_usual,
-                };
-                is_stated || is_off("rate")
+            RouteOpening::Allow => self.has_new_allow(&from, &to) || is_off("allow"),
+            RouteOpening::PerAddress => self.has_new_limits(&from, &to) || is_off("per-address"),
+            RouteOpening::Rejection => {
+                let entry = self.layers.covering(&to).into_iter().rfind(|it| it.has_destination());
+                entry.is_some_and(|it| it.pattern.as_ref().is_some_and(|it| from.covers(it)))
+                    || is_off("respond")
             }
+            RouteOpening::Input(_) => self.api.file.is_off(&["headers"]) || is_off("headers"),
+            RouteOpening::Rate(_) => self.has_new_rate(&from, &to) || is_off("rate"),
+        }
+    }
+
+    /// A route that falls back on another list has only lost its own line.
+    fn has_new_allow(&self, from: &RoutePattern, to: &RoutePattern) -> bool {
+        let (layer, routes) = (self.layers.allowing(to), &self.served.routes);
+        match &layer.pattern {
+            Some(entry) => routes
+                .get(entry)
+                .is_none_or(|it| Some(self.served.allow_of(it)) != layer.allow.as_ref()),
+            None => routes.get(from).is_some_and(|it| it.allow.is_none()),
+        }
+    }
+
+    /// A route that falls back on the limit of a wider entry has only lost its own line.
+    fn has_new_limits(&self, from: &RoutePattern, to: &RoutePattern) -> bool {
+        let Some(new) = self.api.service.routes.get(to).and_then(|it| it.per_address.as_ref())
+        else {
+            return false;
+        };
+        let is_known = self.served.routes.values().any(|it| it.per_address.as_ref() == Some(new));
+        !is_known || self.served.routes.get(from).is_none_or(|it| it.per_address.is_none())
+    }
+
+    fn has_new_rate(&self, from: &RoutePattern, to: &RoutePattern) -> bool {
+        let [new, old] = [(&self.api.service, to), (self.served, from)]
+            .map(|(service, route)| service.routes.get(route).and_then(|it| it.rate.as_ref()));
+        let has_usual =
+            self.api.service.rate.is_some() || self.api.file.is_off(&["limits", "rate"]);
+        match new {
+            // A route that falls back on the rate of a wider entry has only lost its own line.
+            Some(new) => {
+                let bucket = RoutePattern::of_key(&new.bucket);
+                old.is_none_or(|it| RoutePattern::of_key(&it.bucket).is_same(&bucket))
+                    || self
+                        .served
+                        .routes
+                        .get(&bucket)
+                        .is_none_or(|it| it.rate.as_ref() != Some(new))
+            }
+            None => old.is_none() && has_usual,
         }
     }
 
@@ -165,7 +194,7 @@ impl<'a> Change<'a> {
             [all] => all == "routes",
             [all, key, own @ ..] => {
                 all == "routes"
-                    && own.iter().all(|name| name == setting)
+                    && own.last().is_none_or(|name| name == setting)
                     && pattern::parse(key)
                         .is_ok_and(|it| it.covers(route) || beside(&it).covers(route))
             }

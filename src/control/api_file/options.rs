@@ -1,11 +1,13 @@
 //! Reads the settings that need no other setting: plans, CORS, the cache, the firewall and rollouts.
 
+use std::collections::BTreeMap;
+
 use serde_json::json;
 
 use crate::difference::SettingValues;
-use crate::file::Environment;
-use crate::forms::Several;
-use crate::settings::{AttackAction, Availability, BackendHost, KeySource, Plan, Rollout};
+use crate::file::{Environment, MAX_PLANS};
+use crate::forms::{OrOff, Several};
+use crate::settings::{AttackAction, Availability, BackendHost, KeySource, Plan, Portal, Rollout};
 use crate::terms;
 use crate::values::{
     Count, Flag, HeaderName, Line, Network, Rate, Seconds, TO_BACKEND, suggestion,
@@ -21,6 +23,7 @@ use turnpike_model::tags::{AVAILABILITY_TAG, PREFER_SERVING, PREFIX, Tag};
 use turnpike_model::transparent::MAX_TIMEOUT_SECONDS;
 use turnpike_model::{key_sources, transparent};
 use turnpike_rollouts::plan::{self, PlanError};
+use turnpike_sales::Terms;
 use turnpike_waf::{ATTACK_GROUPS, attack_rules};
 
 /// Maximum of `cors.max-age`, in seconds.
@@ -126,13 +129,60 @@ pub(crate) fn token_rate(
     }))
 }
 
+/// A timeout in seconds. `keys` lead to it.
+pub(crate) fn timeout(file: &Environment, keys: &[&str], seconds: u64) -> Result<u32, FileError> {
+    let seconds = u32::try_from(seconds).ok().filter(|it| *it <= MAX_TIMEOUT_SECONDS);
+    seconds.ok_or_else(|| file.error(keys, "expected at most 7d"))
+}
+
+/// The plans of a file, without the shared ones that it names.
+pub(crate) fn plans(file: &Environment) -> Result<BTreeMap<String, PlanLimits>, FileError> {
+    if file.settings.plans.len() + file.shared_plans.len() > MAX_PLANS {
+        return Err(file.error(&["plans"], format!("a file can have at most {MAX_PLANS} plans")));
+    }
+    let mut all = BTreeMap::new();
+    for (name, plan) in &file.settings.plans {
+        let rate = token_rate(file, &["plans", &name.0], &plan.rate, &plan.burst)?;
+        let limits = PlanLimits::new(plan, rate);
+        all.insert(
+            name.0.clone(),
+            limits.map_err(|why| file.error(&["plans", &name.0, "counts"], why))?,
+        );
+    }
+    Ok(all)
+}
+
+/// Checks the offers of a file that has these plans.
+pub(crate) fn check_offers(
+    file: &Environment,
+    plans: &BTreeMap<String, PlanLimits>,
+) -> Result<(), FileError> {
+    for (plan, offer) in file.portal().into_iter().flat_map(Portal::offers) {
+        let problem = match offer.terms().after(Terms::default()) {
+            Err(error) => error.to_string().replace("checkoutUrl", "checkout"),
+            Ok(_) if file.shared_plans.iter().any(|it| it == plan) => {
+                "offer a shared plan in the file that defines it".to_owned()
+            }
+            Ok(_) if plans.contains_key(plan) => continue,
+            Ok(_) => format!(
+                "there is no such plan; {}",
+                suggestion(plan, plans.keys().map(String::as_str))
+            ),
+        };
+        return Err(file.error(&["portal", "offers", plan], problem));
+    }
+    Ok(())
+}
+
 /// A service without routes.
 pub(crate) fn of_service(file: &Environment) -> Result<Service, FileError> {
     let (settings, limits) = (&file.settings, &file.settings.limits);
-    let timeout = limits.timeout.as_ref().map(|it| {
-        let seconds = u32::try_from(it.0).ok().filter(|it| *it <= MAX_TIMEOUT_SECONDS);
-        seconds.ok_or_else(|| file.error(&["limits", "timeout"], "expected at most 7d"))
-    });
+    let timeout = limits.timeout.as_ref().map(|it| timeout(file, &["limits", "timeout"], it.0));
+    let response = settings
+        .headers
+        .response
+        .iter()
+        .map(|(name, it)| (name.0.clone(), it.clone().map(|it| it.0)));
     let sources = Several::of(&settings.key_sources).iter().map(|source| match source {
         KeySource::XApiKey => key_sources::KeySource::Header,
         KeySource::Bearer => key_sources::KeySource::Bearer,
@@ -147,7 +197,9 @@ pub(crate) fn of_service(file: &Environment) -> Result<Service, FileError> {
         cors: cors(file)?,
         firewall: firewall(file)?,
         rate: token_rate(file, &["limits"], &limits.rate, &limits.burst)?,
-        max_body_mib: limits.body.as_ref().map(|it| it.0),
+        max_body: limits.body.as_ref().map(|it| it.0),
+        compresses: settings.compress == Some(Flag(true)),
+        response: response.collect(),
         timeout_seconds: timeout.transpose()?,
         cache: cache(file)?,
         ..Service::default()
@@ -196,7 +248,11 @@ pub(crate) fn of_stage(file: &Environment) -> Result<ServiceStage, FileError> {
         return Err(file.error(&["rollout", "sticky"], expected));
     }
     let rollout = rollout.map(|rollout| rollout_plan(file, rollout)).transpose()?;
-    Ok(ServiceStage { rollout, sticky, firewall_arn: String::new() })
+    let mut domains = Several::of(&file.settings.domain).iter();
+    let is_closed = file.settings.domain_only == Some(Flag(true))
+        || domains.any(|it| OrOff::of(&it.clients).is_some());
+    let only_hosts = file.addresses().filter(|_| is_closed).map(|it| it.host.clone()).collect();
+    Ok(ServiceStage { rollout, sticky, firewall_arn: String::new(), only_hosts })
 }
 
 fn rollout_plan(file: &Environment, rollout: &Rollout) -> Result<String, FileError> {
@@ -255,7 +311,7 @@ fn cors(file: &Environment) -> Result<Preflights, FileError> {
     }
     let mut cors = Cors::for_origins(own.origins.items.iter().map(|it| it.0.as_str()));
     if own.credentials == Some(Flag(true)) {
-        if own.origins.items.iter().any(|it| it.0.contains('*')) {
+        if own.origins.items.iter().any(|it| it.0.ends_with('*')) {
             let problem = "any page could then use its visitor's cookies; name the origins";
             return Err(file.error(&["cors", "credentials"], problem));
         }

@@ -29,13 +29,22 @@ pub(crate) fn parse(text: &str) -> Result<RoutePattern, String> {
                 }
                 "a variable's name can have letters, digits and - . _"
             }
+            _ if let Some((name, suffix)) = PathPart::suffixed(part)
+                && !name.is_empty()
+                && is_alphanumeric_or(name, "-._")
+                && is_alphanumeric_or(suffix, "-._~:@") =>
+            {
+                continue;
+            }
             _ if part.is_empty() => "remove the extra slash",
             _ if part.contains('*') => "for all paths below one, end it with /{rest+}",
             _ if part.starts_with(':') => "write a variable as {name}",
             _ if is_alphanumeric_or(part, "-._~!$&'()+,;=:@") && !part.starts_with("..") => {
                 continue;
             }
-            PathPart::Literal(_) => "expected a name or a whole {variable}, without a query",
+            PathPart::Literal(_) => {
+                "expected a name, a {variable} or a {variable}:suffix, without a query"
+            }
         };
         return Err(format!("invalid segment of the path: {problem}"));
     }

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use reqwest::Url;
 use serde::Serialize;
 use serde_json::json;
 
 use crate::settings::{Backend, Protocol, Sticky};
-use crate::values::Flag;
+use crate::values::{BackendPath, BackendUrl, Flag};
 use turnpike_identity::sigv4::hex_sha256;
-use turnpike_model::service::{PoolProtocol, PoolSticky, ServicePool};
+use turnpike_model::service::{PoolProtocol, PoolSticky, PoolTls, ServicePool};
 
 /// Maximum number of URLs of a pool.
 const MAX_TARGETS: usize = 1000;
@@ -22,6 +23,8 @@ pub(crate) struct Destination {
     pub(crate) origin: String,
     /// The path without a trailing slash, if the URL has one.
     pub(crate) path: Option<String>,
+    /// The template that replaces the request's path, if the URL has variables.
+    pub(crate) rewrite: Option<String>,
     pub(crate) pool: Option<ServicePool>,
 }
 
@@ -36,36 +39,17 @@ impl Destination {
         self.pool.as_ref().map_or([self.origin.clone()].into(), |it| it.target_origins().collect())
     }
 
-    /// Reads a backend of the API with this name.
-    pub(crate) fn new(api: &str, backend: &Backend) -> Result<Self, &'static str> {
-        let Backend { url, health, protocol, sticky, verify } = backend;
-        let urls = || url.items.iter().map(|it| &it.0.0);
-        let (first, has_path) = &url.items.first().ok_or("expected a URL")?.0;
-        if urls().any(|it| it.scheme() != first.scheme() || it.path() != first.path()) {
-            return Err("all URLs of a pool must have the same scheme and path");
-        }
-        if url.items.len() > MAX_TARGETS {
-            return Err("a pool can have at most 1000 URLs");
-        }
-        if health.as_ref().is_some_and(|it| !is_path(&it.0)) {
-            return Err(
-                "health must be a path that starts with a slash, of at most 1024 ASCII characters",
-            );
-        }
-        if verify.is_some() && first.scheme() != "https" {
-            return Err("verify needs URLs with the scheme https");
-        }
+    /// Reads a backend of the API with this name. It gets the `tls` of the `usual` one if it has only
+    /// that one's servers.
+    pub(crate) fn new(
+        api: &str,
+        backend: &Backend,
+        usual: Option<&Self>,
+    ) -> Result<Self, &'static str> {
+        let Backend { url, health, protocol, sticky, verify, tls } = backend;
+        let (first, written) = check(backend)?;
         let is_unverified = *verify == Some(Flag(false));
-        let path = has_path.then(|| first.path().trim_end_matches('/').to_owned());
-        if !url.is_list
-            && health.is_none()
-            && protocol.is_none()
-            && sticky.is_none()
-            && !is_unverified
-        {
-            return Ok(Self { origin: first.origin().ascii_serialization(), path, pool: None });
-        }
-        let targets = urls().map(|it| {
+        let targets = url.items.iter().map(|BackendUrl((it, _))| {
             let host = it.host_str().unwrap_or_default().trim_matches(['[', ']']);
             (host.to_owned(), it.port_or_known_default().unwrap_or_default())
         });
@@ -84,7 +68,32 @@ impl Destination {
                 Sticky::SourceIp => PoolSticky::SourceIp,
             }),
             is_unverified,
+            tls: tls.as_ref().map(|it| PoolTls {
+                has_ca: it.ca.is_some(),
+                has_certificate: it.certificate.is_some(),
+            }),
         };
+        let inherited = usual.and_then(|it| Some((it.pool.as_ref()?.tls?, it.origins())));
+        pool.tls = pool.tls.or(inherited
+            .filter(|(_, all)| pool.target_origins().all(|it| all.contains(&it)))
+            .map(|it| it.0));
+        let path = (*written != BackendPath::Absent)
+            .then(|| first.path().trim_end_matches('/').to_owned());
+        let rewrite = if let BackendPath::Rewrite(template) = written {
+            Some(template.clone())
+        } else {
+            None
+        };
+        let has_settings =
+            health.is_some() || protocol.is_some() || sticky.is_some() || pool.tls.is_some();
+        if !url.is_list && !has_settings && !is_unverified {
+            return Ok(Self {
+                origin: first.origin().ascii_serialization(),
+                path,
+                rewrite,
+                pool: None,
+            });
+        }
         pool.targets.sort();
         if pool.targets.windows(2).any(|pair| pair[0] == pair[1]) {
             return Err("the list has a URL twice");
@@ -92,8 +101,43 @@ impl Destination {
         // A name has at most 32 characters, and must not start with `internal-`.
         let start = if api.starts_with("internal") { format!("api-{api}") } else { api.to_owned() };
         pool.name = format!("{start:.21}-{}", digest(&pool, 10));
-        Ok(Self { origin: pool.origin(), path, pool: Some(pool) })
+        Ok(Self { origin: pool.origin(), path, rewrite, pool: Some(pool) })
     }
+}
+
+/// Rejects the settings that contradict each other, and returns the first URL.
+fn check(
+    Backend { url, health, verify, tls, .. }: &Backend,
+) -> Result<&(Url, BackendPath), &'static str> {
+    let first = &url.items.first().ok_or("expected a URL")?.0;
+    let template =
+        |path: &BackendPath| matches!(path, BackendPath::Rewrite(_)).then(|| path.clone());
+    let differs = |BackendUrl((it, path)): &BackendUrl| {
+        (it.scheme(), it.path(), template(path))
+            != (first.0.scheme(), first.0.path(), template(&first.1))
+    };
+    Err(match tls.as_deref() {
+        _ if url.items.iter().any(differs) => {
+            "all URLs of a pool must have the same scheme and path"
+        }
+        _ if url.items.len() > MAX_TARGETS => "a pool can have at most 1000 URLs",
+        _ if health.as_ref().is_some_and(|it| !is_path(&it.0)) => {
+            "health must be a path that starts with a slash, of at most 1024 ASCII characters"
+        }
+        _ if (verify.is_some() || tls.is_some()) && first.0.scheme() != "https" => {
+            "verify and tls need URLs with the scheme https"
+        }
+        Some(it) if it.certificate.is_some() != it.key.is_some() => {
+            "tls needs both certificate and key"
+        }
+        Some(it) if it.ca.is_none() && it.key.is_none() => {
+            "tls needs a ca, or a certificate and a key"
+        }
+        Some(it) if it.ca.is_some() && *verify == Some(Flag(false)) => {
+            "remove the ca, or `verify: false`"
+        }
+        _ => return Ok(first),
+    })
 }
 
 fn is_path(text: &str) -> bool {

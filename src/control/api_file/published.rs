@@ -8,14 +8,14 @@ use crate::pattern::RoutePattern;
 use crate::routes::{Layers, beside};
 use crate::yaml::FileError;
 use turnpike_model::access::{PatternRouter, Routing};
-use turnpike_model::rest::Verb;
+use turnpike_model::rest::{PathPart, Verb};
 use turnpike_model::service::{MAX_ROUTES, Preflights};
 use turnpike_model::spelling::likely;
 
 /// Maximum number of routes, including those that the others imply.
 const MAX_WITH_IMPLIED: usize = 4 * MAX_ROUTES;
 
-/// The document's operations or else all paths, the keys of `routes`, and the routes that those imply.
+/// The document's operations, all paths unless those are rejected, the keys of `routes`, and the routes that those imply.
 pub(crate) fn routes(
     file: &Environment,
     (document, documented): (&ApiDocument, &PatternRouter<'_, ()>),
@@ -24,16 +24,20 @@ pub(crate) fn routes(
 ) -> Result<Vec<PublishedRoute>, FileError> {
     let mut all: BTreeMap<_, _> =
         document.operations.iter().map(|it| (it.pattern.shape(), it.clone())).collect();
-    let whole = Vec::from_iter(RoutePattern::all_paths().into_iter().filter(|_| all.is_empty()));
+    let whole =
+        Vec::from_iter(RoutePattern::all_paths().into_iter().filter(|_| file.forwards_unlisted()));
     let written = || layers.all.iter().filter(|it| !it.is_implied);
     for pattern in whole.iter().chain(written().filter_map(|layer| layer.pattern.as_ref())) {
         let (base, has_trailing_slash) = (document.base().to_owned(), can_end_with_slash(pattern));
-        let route = PublishedRoute {
-            pattern: pattern.clone(),
-            base,
-            has_trailing_slash,
-            documentation: None,
-        };
+        // A document's `{name}:suffix` has become `{name}`, whose validation this route keeps.
+        let widened = pattern
+            .path
+            .split('/')
+            .map(|it| if PathPart::suffixed(it).is_some() { "{any}" } else { it });
+        let widened = RoutePattern { verb: pattern.verb, path: Vec::from_iter(widened).join("/") };
+        let documentation = all.get(&widened.shape()).and_then(|it| it.documentation.clone());
+        let route =
+            PublishedRoute { pattern: pattern.clone(), base, has_trailing_slash, documentation };
         all.entry(pattern.shape()).or_insert(route);
     }
     let too_many = |count, limit| {
@@ -44,7 +48,7 @@ pub(crate) fn routes(
     if all.len() > MAX_ROUTES + whole.len() {
         return too_many(all.len() - whole.len(), MAX_ROUTES);
     }
-    for layer in written().filter(|layer| layer.destination.is_none()) {
+    for layer in written().filter(|layer| !layer.has_destination()) {
         if let Some(meant) =
             layer.pattern.as_ref().and_then(|it| near_miss(it, document, documented))
         {
@@ -73,7 +77,7 @@ pub(crate) fn routes(
     Ok(all.into_values().collect())
 }
 
-/// Gives a stricter `auth` its part of each route that has requests beside the entry's own. Returns
+/// Gives a stricter `auth` or an `allow` its part of each route that has requests beside the entry's own. Returns
 /// whether it has added a route, of which another entry may need a part.
 fn add_implied(all: &mut BTreeMap<String, PublishedRoute>, layers: &Layers<'_>) -> bool {
     let known: Vec<_> = all.values().cloned().collect();
@@ -117,7 +121,11 @@ fn near_miss<'a>(
     };
     let covers_any =
         |own: &RoutePattern| documented.overlapping(own).iter().any(|it| own.covers(it.0));
-    if covers_any(pattern) || (!pattern.is_greedy() && covers_any(&beside(pattern))) {
+    let has_suffix = pattern.path.split('/').any(|it| PathPart::suffixed(it).is_some());
+    if covers_any(pattern)
+        || has_suffix && documented.route_of(pattern).is_some()
+        || (!pattern.is_greedy() && covers_any(&beside(pattern)))
+    {
         return None;
     }
     let documented = document.operations.iter().map(|it| &it.pattern);

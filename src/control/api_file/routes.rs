@@ -3,18 +3,20 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use crate::file::Environment;
-use crate::forms::{AnyForm, Several};
+use crate::forms::{AnyForm, OrOff, Several};
 use crate::pattern::RoutePattern;
 use crate::pools::Destination;
 use crate::settings::{Auth, Credential, Headers, RouteSettings};
 use crate::values::{Flag, HeaderValue, MappedHeader, RouteKey};
 use crate::yaml::FileError;
-use turnpike_model::access::{PatternRouter, Routing};
+use turnpike_model::access::{Networks, PatternRouter, Routing};
 use turnpike_model::rest::Verb;
-use turnpike_model::service::{HeaderChanges, RouteAuth, TokenCheck};
+use turnpike_model::service::{AllowList, HeaderChanges, RouteAuth, TokenCheck};
 
 /// Maximum number of scopes of a route.
 const MAX_SCOPES: usize = 10;
+/// Maximum number of entries in the `allow` of a route.
+const MAX_ALLOWED: usize = 1000;
 
 /// An entry of `routes`, or the top-level settings.
 #[derive(Default)]
@@ -25,10 +27,11 @@ pub(crate) struct RouteLayer<'a> {
     pub(crate) key: &'a str,
     pub(crate) settings: Option<&'a RouteSettings>,
     pub(crate) auth: Option<RouteAuth>,
+    pub(crate) allow: Option<AllowList>,
     pub(crate) destination: Option<Destination>,
     pub(crate) credential: Option<&'a Credential>,
     headers: Option<&'a Headers>,
-    /// Whether the layer only extends an entry's `auth` to the paths beside the entry's own.
+    /// Whether the layer only extends an entry's `auth` or `allow` to the paths beside the entry's own.
     pub(crate) is_implied: bool,
     /// The position among all layers, from the most general to the most specific.
     rank: usize,
@@ -47,28 +50,42 @@ impl<'a> RouteLayer<'a> {
         rank(&mut layers);
         let written = Layers::new(&layers);
         let implied = layers.iter().filter_map(|layer| {
-            let (pattern, auth) = (beside(layer.pattern.as_ref()?), layer.auth.as_ref()?);
-            let (deciding, around) = written.deciding(&pattern);
-            let is_stated = deciding.pattern.as_ref().is_some_and(|it| it.has_path_of(&pattern));
-            (!is_stated && around.admits_more_than(auth))
-                .then(|| (pattern, layer.key, auth.clone()))
+            let pattern = beside(layer.pattern.as_ref()?);
+            let is_stated = |by: &RouteLayer<'_>| {
+                by.pattern.as_ref().is_some_and(|it| it.has_path_of(&pattern))
+            };
+            let auth = layer.auth.clone().filter(|auth| {
+                let (deciding, around) = written.deciding(&pattern);
+                !is_stated(deciding) && around.admits_more_than(auth)
+            });
+            let allow = layer
+                .allow
+                .clone()
+                .filter(|it| it.is_some() && !is_stated(written.allowing(&pattern)));
+            let (key, pattern) = (layer.key, Some(pattern));
+            (auth.is_some() || allow.is_some()).then(|| Self {
+                pattern,
+                key,
+                auth,
+                allow,
+                is_implied: true,
+                ..Self::default()
+            })
         });
         let implied: Vec<_> = implied.collect();
-        layers.extend(implied.into_iter().map(|(pattern, key, auth)| Self {
-            pattern: Some(pattern),
-            key,
-            auth: Some(auth),
-            is_implied: true,
-            ..Self::default()
-        }));
+        layers.extend(implied);
         rank(&mut layers);
         Ok(layers)
     }
 
     fn written(file: &'a Environment) -> Result<Vec<Self>, FileError> {
         let (settings, name) = (&file.settings, file.name());
-        let missing = || file.error(&["backend"], "add a backend, such as http://localhost:8000");
-        let backend = Destination::new(&name, settings.backend.as_ref().ok_or_else(missing)?);
+        let backend = settings.backend.as_ref().map(|it| Destination::new(&name, it, None));
+        let backend = backend.transpose().map_err(|why| file.error(&["backend"], why))?;
+        if backend.as_ref().is_some_and(|it| it.rewrite.is_some()) {
+            return Err(file
+                .error(&["backend"], "only the backend of an entry of routes can have variables"));
+        }
         let usual = match &settings.auth {
             Some(auth) => route_auth(auth, &RouteAuth::default()),
             None => Ok(RouteAuth { needs_key: file.has_plans, token: None }),
@@ -76,7 +93,10 @@ impl<'a> RouteLayer<'a> {
         let usual = usual.map_err(|why| file.error(&["auth"], why))?;
         let mut layers = vec![Self {
             auth: Some(usual.clone()),
-            destination: Some(backend.map_err(|why| file.error(&["backend"], why))?),
+            allow: Some(
+                settings.allow.as_ref().map(|list| list.items.iter().map(|it| it.0).collect()),
+            ),
+            destination: backend,
             credential: settings.backend_credential.as_deref(),
             headers: Some(&settings.headers),
             ..Self::default()
@@ -92,19 +112,21 @@ impl<'a> RouteLayer<'a> {
             let Some(AnyForm(own)) = settings.routes.get(&RouteKey(pattern.clone())) else {
                 continue;
             };
-            if own.backend_credential.is_some() && own.backend.is_none() {
-                return Err(error(
-                    &["backend-credential"],
-                    "add the backend that gets this credential",
-                ));
-            }
+            check_entry(own).map_err(|(key, why)| error(&[key], why))?;
             let auth = own.auth.as_ref().map(|auth| route_auth(auth, &usual));
-            let backend = own.backend.as_ref().map(|backend| Destination::new(&name, backend));
+            let backend = own
+                .backend
+                .as_ref()
+                .map(|it| Destination::new(&name, it, layers[0].destination.as_ref()));
             layers.push(Self {
                 pattern: Some(pattern),
                 key,
                 settings: Some(own),
                 auth: auth.transpose().map_err(|why| error(&["auth"], why))?,
+                allow: own
+                    .allow
+                    .as_ref()
+                    .map(|it| it.0.as_ref().map(|list| list.items.iter().map(|it| it.0).collect())),
                 destination: backend.transpose().map_err(|why| error(&["backend"], why))?,
                 credential: own.backend_credential.as_deref(),
                 headers: Some(&own.headers),
@@ -112,6 +134,14 @@ impl<'a> RouteLayer<'a> {
             });
         }
         Ok(layers)
+    }
+
+    /// Whether the layer says where its requests go.
+    pub(crate) fn has_destination(&self) -> bool {
+        let has_action = |it: &RouteSettings| {
+            it.rewrite.is_some() || it.redirect.is_some() || it.respond.is_some()
+        };
+        self.destination.is_some() || self.settings.is_some_and(has_action)
     }
 
     /// Whether the layer's settings apply to a route. Those for `GET` also apply to `HEAD`.
@@ -169,6 +199,20 @@ impl<'a> Layers<'a> {
         self.overlapping(route).into_iter().filter(|layer| layer.covers(route)).collect()
     }
 
+    /// The layer from which a route's `allow` comes.
+    pub(crate) fn allowing(&self, route: &RoutePattern) -> &'a RouteLayer<'a> {
+        self.covering(route).into_iter().fold(&self.all[0], |found, layer| {
+            let is_meant =
+                layer.pattern.as_ref().is_none_or(|it| it.includes(&as_seen(route, it.verb)));
+            let both = layer.allow.as_ref().zip(found.allow.as_ref());
+            if both.is_some_and(|(own, wider)| is_meant || is_within(own, wider)) {
+                layer
+            } else {
+                found
+            }
+        })
+    }
+
     /// A route's `auth`, and the layer from which it comes.
     pub(crate) fn deciding(&self, route: &RoutePattern) -> (&'a RouteLayer<'a>, RouteAuth) {
         let mut found = (&self.all[0], RouteAuth::default());
@@ -186,6 +230,40 @@ impl<'a> Layers<'a> {
         }
         found
     }
+}
+
+/// Whether a list has no address that another one lacks.
+pub(crate) fn is_within(list: &AllowList, outer: &AllowList) -> bool {
+    outer.as_ref().is_none_or(|outer| {
+        list.as_ref()
+            .is_some_and(|it| it == outer || Networks::new(outer).covers(&Networks::new(it)))
+    })
+}
+
+/// Finds a setting of an entry that would have no effect, or that is too long.
+fn check_entry(own: &RouteSettings) -> Result<(), (&'static str, &'static str)> {
+    let (redirects, responds) =
+        (OrOff::of(&own.redirect).is_some(), OrOff::of(&own.respond).is_some());
+    let forwards = own.backend.is_some() || OrOff::of(&own.rewrite).is_some();
+    let has_rate = [
+        own.rate.is_some() || own.burst.is_some(),
+        own.limits.rate.is_some() || own.limits.burst.is_some(),
+    ];
+    Err(match () {
+        () if own.backend_credential.is_some() && own.backend.is_none() => {
+            ("backend-credential", "add the backend that gets this credential")
+        }
+        () if redirects && (responds || forwards) => {
+            ("redirect", "a route that redirects has no backend, rewrite or respond; remove one")
+        }
+        () if has_rate == [true; 2] => {
+            ("limits", "the route also has a rate or a burst beside limits; keep one")
+        }
+        () if OrOff::of(&own.allow).is_some_and(|it| it.items.len() > MAX_ALLOWED) => {
+            ("allow", "a route can have at most 1000 entries")
+        }
+        () => return Ok(()),
+    })
 }
 
 fn rank(layers: &mut [RouteLayer<'_>]) {

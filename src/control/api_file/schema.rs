@@ -6,12 +6,15 @@ use schemars::transform::RecursiveTransform;
 use serde_json::{Value, json};
 
 use crate::settings::Settings;
+use turnpike_model::json::take;
 
 /// The top-level keys that cannot be `off`, because the word would mean something else.
-pub(crate) const NEVER_OFF: [&str; 6] =
-    ["name", "backend", "stage", "auth", "validate", "environments"];
+pub(crate) const NEVER_OFF: [&str; 7] =
+    ["name", "backend", "stage", "auth", "validate", "unlisted", "environments"];
 /// The top-level keys whose entries can be `off`.
 pub(crate) const WITH_ENTRIES: [&str; 3] = ["plans", "routes", "limits"];
+/// The value of an entry of `plans` that names a shared plan.
+pub(crate) const SHARED: &str = "shared";
 
 /// The JSON Schema of a file.
 pub fn schema() -> Value {
@@ -20,7 +23,7 @@ pub fn schema() -> Value {
     root["title"] = "Turnpike API file".into();
     // An entry without a value has its defaults.
     for (pointer, words) in [
-        ("/properties/plans", json!([null, "off", false])),
+        ("/properties/plans", json!([null, "off", false, SHARED])),
         ("/properties/routes", json!([null, "off", false])),
         ("/properties/environments", json!([null])),
         ("/definitions/Portal/properties/offers", json!([null])),
@@ -29,15 +32,25 @@ pub fn schema() -> Value {
             *entry = json!({"anyOf": [entry, {"enum": words}]});
         }
     }
+    let plan = json!({"type": "string", "pattern": "^[-_a-zA-Z0-9]{1,40}$"});
+    let (plans, list) = (&mut root["properties"]["plans"], json!({"type": "array", "items": plan}));
+    let description = take(plans, "description");
+    *plans = json!({"description": description, "anyOf": [plans, plan, list]});
+    for pointer in
+        ["Plan/properties/quota", "Plan/properties/rate", "RouteSettings/properties/rate"]
+    {
+        root.pointer_mut(&format!("/definitions/{pointer}")).into_iter().for_each(allow_off);
+    }
     for pointer in ["/properties", "/definitions/Limits/properties"] {
         let all = root.pointer_mut(pointer).and_then(Value::as_object_mut).into_iter().flatten();
-        for (_, setting) in all.filter(|(name, _)| !NEVER_OFF.contains(&name.as_str())) {
-            let description = turnpike_model::json::take(setting, "description");
-            let forms = json!([setting, {"enum": ["off", false]}]);
-            *setting = json!({"description": description, "anyOf": forms});
-        }
+        all.filter(|(name, _)| !NEVER_OFF.contains(&name.as_str())).for_each(|it| allow_off(it.1));
     }
     root
+}
+
+fn allow_off(setting: &mut Value) {
+    let description = take(setting, "description");
+    *setting = json!({"description": description, "anyOf": [setting, {"enum": ["off", false]}]});
 }
 
 /// The schema of an optional field allows null, but the file does not.

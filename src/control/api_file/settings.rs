@@ -2,17 +2,17 @@
 
 use std::collections::BTreeMap;
 
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use schemars::JsonSchema;
 use serde::Deserialize;
-use serde_json::{Map, Value, json};
 
-use crate::forms::{AnyForm, Section, Several};
+use crate::forms::{AnyForm, OrOff, Several};
 use crate::values::{
-    AddressRate, BackendUrl, Count, Counts, Flag, HeaderName, HeaderValue, HostName, Issuer, Line,
-    LogFormat, MappedHeader, Mebibytes, Method, Name, Network, Origin, PlanName, PortalName, Quota,
-    Rate, RouteKey, Scope, Seconds, StageName, Units, flag,
+    Address, BackendUrl, Caller, Count, Counts, Flag, HeaderName, HeaderValue, Issuer, Line,
+    Location, LogFormat, MappedHeader, Method, Moved, Name, Network, Origin, PlanName, PortalName,
+    Quota, Rate, Rewrite, RouteKey, Scope, Seconds, Size, StageName, Status, TestRequest, Units,
 };
 use turnpike_model::text::is_alphanumeric_or;
+use turnpike_sales::Terms;
 
 /// Declares mappings of the file, which reject unknown keys, and words that a setting can be.
 macro_rules! sections {
@@ -26,7 +26,8 @@ macro_rules! sections {
 sections! {
     /// An API behind Turnpike.
     pub(crate) struct Settings {
-        /// The name of the API. An environment's API is named NAME-ENVIRONMENT.
+        /// The name of the API. An environment's API is named NAME-ENVIRONMENT. A file without a name has
+        /// the plans and the portal that services share.
         pub(crate) name: Option<Name>,
         /// The URL of the service. A list becomes a pool with health checks.
         pub(crate) backend: Option<AnyForm<Backend>>,
@@ -44,7 +45,7 @@ sections! {
         pub(crate) auth: Option<AnyForm<Auth>>,
         /// How callers may send their keys. The default is all ways.
         pub(crate) key_sources: Option<Several<KeySource>>,
-        /// The usage plans, by name.
+        /// The usage plans by name, or a list of the shared plans.
         #[serde(default)]
         pub(crate) plans: BTreeMap<PlanName, AnyForm<Plan>>,
         /// The web pages that may call the API, or backend if the backend responds to browsers itself.
@@ -63,13 +64,21 @@ sections! {
         pub(crate) headers: AnyForm<Headers>,
         /// For how long responses to GET are cached.
         pub(crate) cache: Option<AnyForm<Cache>>,
+        /// Whether responses are compressed with zstd, Brotli or gzip.
+        pub(crate) compress: Option<Flag>,
         /// Whether each request is logged.
         pub(crate) logs: Option<AnyForm<Logs>>,
         /// Settings of single routes, by a method and a path such as GET /pets/{id}.
         #[serde(default)]
         pub(crate) routes: BTreeMap<RouteKey, AnyForm<RouteSettings>>,
-        /// The domain name of the API.
-        pub(crate) domain: Option<AnyForm<Domain>>,
+        /// What happens to requests without a route. The default is reject with openapi, and otherwise forward.
+        pub(crate) unlisted: Option<Unlisted>,
+        /// The domain names of the API, each with or without a prefix.
+        pub(crate) domain: Option<Several<AnyForm<Domain>>>,
+        /// Whether only those domain names serve the API.
+        pub(crate) domain_only: Option<Flag>,
+        /// Requests with their expected results, which are checked before each apply.
+        pub(crate) tests: Option<Several<AnyForm<Test>>>,
         /// The steps in which each change reaches callers.
         pub(crate) rollout: Option<AnyForm<Rollout>>,
         /// The developer portal that shows the API.
@@ -92,6 +101,19 @@ sections! {
         pub(crate) sticky: Option<Sticky>,
         /// Whether each HTTPS target needs a trusted certificate for its name. The default is true.
         pub(crate) verify: Option<Flag>,
+        /// The authorities of the targets, and the gateway's certificate for them.
+        pub(crate) tls: Option<AnyForm<BackendTls>>,
+    }
+
+    /// The PEM files for connections to a backend.
+    #[derive(PartialEq)]
+    pub(crate) struct BackendTls {
+        /// The authorities that are trusted instead of the machine's.
+        pub(crate) ca: Option<AnyForm<Source>>,
+        /// The gateway's client certificate and its chain.
+        pub(crate) certificate: Option<AnyForm<Source>>,
+        /// The private key of that certificate.
+        pub(crate) key: Option<AnyForm<Source>>,
     }
 
     /// A secret header.
@@ -105,6 +127,7 @@ sections! {
     }
 
     /// Where a secret is. Exactly one member is set.
+    #[derive(PartialEq)]
     pub struct Source {
         /// The variable of the environment that has the value.
         pub env: Option<String>,
@@ -137,7 +160,7 @@ sections! {
         pub(crate) quota: Option<Quota>,
         /// Whether requests or the costs of routes are counted. By default, the quota decides.
         pub(crate) counts: Option<Counts>,
-        /// The requests per second, minute or hour.
+        /// The requests in a period.
         pub(crate) rate: Option<Rate>,
         /// The requests that can come at once. The default is the number in the rate.
         pub(crate) burst: Option<Count>,
@@ -175,13 +198,13 @@ sections! {
     #[derive(Default)]
     pub(crate) struct Limits {
         /// The requests of one address.
-        pub(crate) per_address: Option<AddressRate>,
+        pub(crate) per_address: Option<Rate>,
         /// The requests of all callers together, to all routes without their own rate.
         pub(crate) rate: Option<Rate>,
         /// The requests that can come at once. The default is the number in the rate.
         pub(crate) burst: Option<Count>,
         /// The size of a request's body. The default is 10GiB.
-        pub(crate) body: Option<Mebibytes>,
+        pub(crate) body: Option<Size>,
         /// The longest silence of a backend or a caller. The default is 1h.
         pub(crate) timeout: Option<Seconds>,
     }
@@ -192,7 +215,7 @@ sections! {
         /// The headers that the backend gets.
         #[serde(default)]
         pub(crate) request: BTreeMap<MappedHeader, Option<HeaderValue>>,
-        /// The headers of the backend's responses.
+        /// The headers of all responses.
         #[serde(default)]
         pub(crate) response: BTreeMap<MappedHeader, Option<HeaderValue>>,
     }
@@ -217,7 +240,18 @@ sections! {
         pub(crate) auth: Option<AnyForm<Auth>>,
         /// The units that a request costs, in plans that count units. The default is 1.
         pub(crate) cost: Option<AnyForm<RouteCost>>,
-        /// The route's own service.
+        /// The only addresses that may call the route and the paths below it, instead of the API's.
+        pub(crate) allow: Option<OrOff<Several<Network>>>,
+        /// The limits that replace the API's.
+        #[serde(default)]
+        pub(crate) limits: AnyForm<RouteLimits>,
+        /// The path that the backend gets instead of the request's.
+        pub(crate) rewrite: Option<OrOff<Rewrite>>,
+        /// The URL, or the path within the service, to which callers are sent.
+        pub(crate) redirect: Option<OrOff<AnyForm<Redirect>>>,
+        /// The text or the status with which the gateway responds.
+        pub(crate) respond: Option<OrOff<AnyForm<Respond>>>,
+        /// The route's own service. A path with the route's variables replaces the request's path.
         pub(crate) backend: Option<AnyForm<Backend>>,
         /// A secret that the gateway sends to the route's own service.
         pub(crate) backend_credential: Option<AnyForm<Credential>>,
@@ -230,6 +264,52 @@ sections! {
         pub(crate) rate: Option<Rate>,
         /// The requests that can come at once. The default is the number in the rate.
         pub(crate) burst: Option<Count>,
+    }
+
+    /// The limits of a route.
+    #[derive(Default)]
+    pub(crate) struct RouteLimits {
+        /// The requests of one address.
+        pub(crate) per_address: Option<OrOff<Rate>>,
+        /// The requests of all callers together.
+        pub(crate) rate: Option<Rate>,
+        /// The requests that can come at once. The default is the number in the rate.
+        pub(crate) burst: Option<Count>,
+        /// The size of a request's body.
+        pub(crate) body: Option<OrOff<Size>>,
+        /// The longest silence of a backend or a caller.
+        pub(crate) timeout: Option<OrOff<Seconds>>,
+    }
+
+    /// A redirect. It keeps the request's query.
+    pub(crate) struct Redirect {
+        /// The URL, or the path within the service.
+        pub(crate) to: Location,
+        /// The status. The default is 308.
+        pub(crate) status: Option<Moved>,
+    }
+
+    /// A fixed response.
+    pub(crate) struct Respond {
+        /// The status. The default is 200.
+        pub(crate) status: Option<Status>,
+        /// The body. It is plain text unless the route's headers have a content-type.
+        #[schemars(with = "Option<Line>")]
+        pub(crate) body: Option<String>,
+    }
+
+    /// A request, and what the service has to do with it.
+    pub(crate) struct Test {
+        /// A method, and a path within the service.
+        pub(crate) request: TestRequest,
+        /// The caller's address. The default is 198.18.0.1.
+        pub(crate) from: Option<Caller>,
+        /// The valid credentials that the caller has. The default is none.
+        pub(crate) auth: Option<TestAuth>,
+        /// The scopes of the caller's token.
+        pub(crate) scopes: Option<Several<Scope>>,
+        /// A status of the gateway, the URL or the path of a backend's request or of a redirect, or backend.
+        pub(crate) expect: Line,
     }
 
     /// The cost of a request. Exactly one of units, header and json is set.
@@ -247,14 +327,16 @@ sections! {
 
     /// A domain name.
     pub(crate) struct Domain {
-        /// The host name.
-        pub(crate) name: HostName,
+        /// The host name, and the prefix that the service's paths have there.
+        pub(crate) name: Several<Address>,
         /// Whether the cluster has a certificate for the name. The default is true.
         pub(crate) tls: Option<Flag>,
         /// The PEM file with the certificate and its chain. Without it, ACME provides one.
         pub(crate) certificate: Option<AnyForm<Source>>,
         /// The PEM file with the certificate's private key.
         pub(crate) key: Option<AnyForm<Source>>,
+        /// The PEM file with the authorities of the certificates that callers need.
+        pub(crate) clients: Option<OrOff<AnyForm<Source>>>,
     }
 
     /// The plan of a rollout.
@@ -321,100 +403,12 @@ sections! {
 
     #[derive(Copy, PartialEq)]
     pub(crate) enum AttackAction { Block, Count }
-}
 
-/// Implements [`Section`] for mappings without a short form, or with one that is the value of a key.
-macro_rules! forms {
-    ($($name:ident = $expected:literal $(, $key:literal: $short:ty)?;)*) => {$(
-        impl Section for $name {
-            const EXPECTED: &str = $expected;
-            $(
-                fn expand(short: Value) -> Option<Value> {
-                    Some(json!({$key: short}))
-                }
+    #[derive(Copy, PartialEq)]
+    pub(crate) enum Unlisted { Forward, Reject }
 
-                fn short_schema(generator: &mut SchemaGenerator) -> Option<Schema> {
-                    Some(generator.subschema_for::<$short>())
-                }
-            )?
-        }
-    )*};
-}
-
-forms! {
-    Settings = "settings such as `name: shop`, with a space after each colon";
-    Backend = "a URL or a list of URLs", "url": Several<BackendUrl>;
-    Credential = "{env: VARIABLE} or {file: PATH}, because a secret does not belong in this file";
-    Source = "a path, or {env: VARIABLE}", "file": String;
-    Plan = "settings such as {quota: 1000/day, rate: 10/second}";
-    CrossOrigin = "a list of origins, or backend", "origins": Several<Origin>;
-    Attacks = "block or count", "action": AttackAction;
-    Limits = "settings such as {per-address: 300/minute}";
-    Headers = "settings such as {request: {x-tenant: acme}}";
-    Cache = "a duration", "ttl": Seconds;
-    RouteSettings = "settings such as {auth: none}";
-    RouteCost = "a number, {header: NAME} or {json: PATH, reserve: NUMBER}", "units": Units;
-    Domain = "a host name", "name": HostName;
-    Portal = "a name", "name": PortalName;
-    Offer = "settings such as {price: $49 per month}";
-}
-
-/// Implements [`Section`] for mappings that `on` or `true` gives their defaults.
-macro_rules! switches {
-    ($($name:ident = $expected:literal;)*) => {$(
-        impl Section for $name {
-            const EXPECTED: &str = $expected;
-
-            fn expand(short: Value) -> Option<Value> {
-                (flag(short.as_str()?) == Ok(true)).then(|| json!({}))
-            }
-
-            fn short_schema(_: &mut SchemaGenerator) -> Option<Schema> {
-                Some(json_schema!({"enum": ["on", true]}))
-            }
-        }
-    )*};
-}
-
-switches! {
-    Jwt = "settings such as {issuer: https://login.example.com, audience: shop}";
-    Logs = "on, off, or {format: TEXT}";
-    Rollout = "on, off, or settings such as {steps: [10, 50], hold: 5m}";
-}
-
-impl Section for Auth {
-    const EXPECTED: &str =
-        "key, none, {jwt: {issuer: URL, audience: NAME}}, or both as {key: true, jwt: {…}}";
-
-    fn expand(short: Value) -> Option<Value> {
-        let long = match short {
-            Value::String(word) => match word.as_str() {
-                "none" => json!({"key": "false"}),
-                "key" => json!({"key": "true"}),
-                "jwt" => json!({"jwt": {}}),
-                "both" => json!({"key": "true", "jwt": {}}),
-                _ => return None,
-            },
-            Value::Array(items) if !items.is_empty() => {
-                let mut all = Map::new();
-                for item in items {
-                    let long = if item.is_object() { item } else { Self::expand(item)? };
-                    for (name, value) in long.as_object()? {
-                        all.insert(name.clone(), value.clone()).is_none().then_some(())?;
-                    }
-                }
-                all.into()
-            }
-            _ => return None,
-        };
-        Some(long)
-    }
-
-    fn short_schema(generator: &mut SchemaGenerator) -> Option<Schema> {
-        let word = json!({"enum": ["key", "none", "jwt", "both"]});
-        let item = json!({"anyOf": [word, generator.subschema_for::<Self>()]});
-        Some(json_schema!({"anyOf": [word, {"type": "array", "items": item, "minItems": 1}]}))
-    }
+    #[derive(Copy)]
+    pub(crate) enum TestAuth { None, Key, Jwt, Both }
 }
 
 impl Source {
@@ -458,10 +452,14 @@ impl Credential {
 }
 
 impl Offer {
-    /// The price, the URL of the payment page, and whether a subscription waits for approval.
-    pub fn terms(&self) -> (Option<&str>, Option<&str>, bool) {
-        let [price, checkout] =
-            [&self.price, &self.checkout].map(|it| it.as_ref().map(|it| it.0.as_str()));
-        (price, checkout, self.approval == Some(Flag(true)) || checkout.is_some())
+    /// The terms. A payment page implies approval.
+    pub fn terms(&self) -> Terms {
+        let [price, checkout_url] =
+            [&self.price, &self.checkout].map(|it| it.clone().map(|it| it.0));
+        Terms {
+            requires_approval: self.approval == Some(Flag(true)) || checkout_url.is_some(),
+            price,
+            checkout_url,
+        }
     }
 }

@@ -3,10 +3,13 @@
 use serde_json::{Value, json};
 
 use crate::difference::SettingValues;
+use crate::quantities::written_size;
 use turnpike_model::cost::{Cost, CostSource};
+use turnpike_model::http::Cors;
 use turnpike_model::json::without_nulls;
 use turnpike_model::service::{
-    AttackRules, Firewall, PoolProtocol, Preflights, RouteAuth, Service, ServiceRoute, TokenRate,
+    AttackRules, Firewall, PoolProtocol, Preflights, RouteAction, RouteAuth, Service, ServiceRoute,
+    TokenRate,
 };
 
 /// Keeps the settings that have a value.
@@ -20,7 +23,7 @@ pub(crate) fn present<'a>(all: impl IntoIterator<Item = (&'a str, Value)>) -> Se
 /// The values of `rate` and `burst`.
 pub(crate) fn rate(rate: Option<TokenRate>) -> [Value; 2] {
     let burst = rate.filter(|it| it.burst != it.requests).map(|it| it.burst);
-    [json!(rate.map(TokenRate::written)), json!(burst)]
+    [json!(rate.map(|it| TokenRate::written(it.requests, it.seconds))), json!(burst)]
 }
 
 fn duration(seconds: impl Into<i64>) -> String {
@@ -38,7 +41,9 @@ pub(crate) fn of_service(service: &Service) -> SettingValues {
         cors,
         firewall: Firewall { allow, deny, per_address, attacks },
         rate: shared,
-        max_body_mib,
+        max_body,
+        compresses,
+        response,
         timeout_seconds,
         cache,
         routes: _,
@@ -46,12 +51,6 @@ pub(crate) fn of_service(service: &Service) -> SettingValues {
         document: _,
         issuer_keys: _,
     } = service;
-    let limits = per_address.iter().map(|&(requests, seconds)| TokenRate {
-        requests,
-        seconds,
-        burst: requests,
-    });
-    let limits = limits.map(TokenRate::written).collect::<Vec<_>>().join(" and ");
     let attacks = attacks.as_ref().map(|AttackRules { blocks, except }| {
         let action = if *blocks { "block" } else { "count" };
         if except.is_empty() { json!(action) } else { json!({"action": action, "except": except}) }
@@ -66,26 +65,38 @@ pub(crate) fn of_service(service: &Service) -> SettingValues {
         ("attacks", json!(attacks)),
         ("backend-host", json!(host)),
         ("cache", json!(cache)),
+        ("compress", json!(compresses.then_some("on"))),
         ("cors", json!(own_cors.then_some("backend"))),
         ("deny", json!(Some(deny).filter(|it| !it.is_empty()))),
         ("key-sources", json!(Some(key_sources).filter(|it| !it.is_empty()))),
-        ("limits.body", json!(max_body_mib.map(|it| format!("{it}MiB")))),
+        ("limits.body", json!(max_body.map(written_size))),
         ("limits.burst", burst),
-        ("limits.per-address", json!(Some(limits).filter(|it| !it.is_empty()))),
+        ("limits.per-address", json!(address_limits(per_address.iter().copied()))),
         ("limits.rate", rate),
         ("limits.timeout", json!(timeout_seconds.map(duration))),
     ]);
     if let Preflights::Gateway(cors) = cors {
-        all.extend(present([
-            ("cors.credentials", json!(cors.allow_credentials)),
-            ("cors.expose", json!(cors.expose_headers)),
-            ("cors.headers", json!(cors.allow_headers)),
-            ("cors.max-age", json!(cors.max_age.map(duration))),
-            ("cors.methods", json!(cors.allow_methods)),
-            ("cors.origins", json!(cors.allow_origins)),
-        ]));
+        all.extend(of_cors(cors));
     }
+    all.extend(response.iter().map(|(name, it)| (format!("headers.response.{name}"), json!(it))));
     all
+}
+
+fn of_cors(cors: &Cors) -> SettingValues {
+    present([
+        ("cors.credentials", json!(cors.allow_credentials)),
+        ("cors.expose", json!(cors.expose_headers)),
+        ("cors.headers", json!(cors.allow_headers)),
+        ("cors.max-age", json!(cors.max_age.map(duration))),
+        ("cors.methods", json!(cors.allow_methods)),
+        ("cors.origins", json!(cors.allow_origins)),
+    ])
+}
+
+fn address_limits(limits: impl Iterator<Item = (u32, u64)>) -> Option<String> {
+    limits
+        .map(|(requests, seconds)| TokenRate::written(requests, seconds))
+        .reduce(|all, it| format!("{all} and {it}"))
 }
 
 /// The settings of one route. A header that is removed has the value null.
@@ -93,6 +104,11 @@ pub(crate) fn of_route(service: &Service, route: &ServiceRoute) -> SettingValues
     let ServiceRoute {
         auth,
         backend,
+        action,
+        allow,
+        per_address,
+        max_body,
+        timeout_seconds,
         credential_header,
         request,
         response,
@@ -103,9 +119,22 @@ pub(crate) fn of_route(service: &Service, route: &ServiceRoute) -> SettingValues
         credential_owner: _,
     } = route;
     let [rate, burst] = rate(own_rate.as_ref().map(|it| it.limit));
+    let limits = per_address
+        .as_ref()
+        .map(|all| address_limits(all.iter().map(|it| (it.requests, it.seconds))));
+    let action = action.as_ref().map_or(("rewrite", Value::Null), |it| match it {
+        RouteAction::Rewrite(template) => ("rewrite", json!(template)),
+        RouteAction::Redirect(status, to) => ("redirect", json!({"to": to, "status": status})),
+        RouteAction::Respond(status, body) => ("respond", json!({"status": status, "body": body})),
+    });
     let mut all = present([
+        action,
+        ("allow", json!(allow.as_ref().map(|it| it.as_ref().map_or(json!("off"), |it| json!(it))))),
+        ("limits.body", json!(max_body.map(written_size))),
+        ("limits.per-address", json!(limits.map(|it| it.unwrap_or("off".to_owned())))),
+        ("limits.timeout", json!(timeout_seconds.map(duration))),
         ("auth", of_auth(auth)),
-        ("backend", of_backend(service, backend)),
+        ("backend", if backend.is_empty() { Value::Null } else { of_backend(service, backend) }),
         ("backend-credential.header", json!(credential_header)),
         ("burst", burst),
         ("cost", json!(cost.as_ref().map(of_cost))),
@@ -116,7 +145,10 @@ pub(crate) fn of_route(service: &Service, route: &ServiceRoute) -> SettingValues
         ),
     ]);
     for (side, changes) in [("request", request), ("response", response)] {
-        all.extend(changes.iter().map(|(name, it)| (format!("headers.{side}.{name}"), json!(it))));
+        let own = changes
+            .iter()
+            .filter(|(name, it)| side == "request" || service.response.get(*name) != Some(it));
+        all.extend(own.map(|(name, it)| (format!("headers.{side}.{name}"), json!(it))));
     }
     all
 }
@@ -137,6 +169,11 @@ fn of_backend(service: &Service, url: &str) -> Value {
         "health": pool.health,
         "protocol": Some(pool.protocol).filter(|it| *it != PoolProtocol::Http1),
         "sticky": pool.sticky,
+        "tls": pool.tls.map(|it| without_nulls(json!({
+            "ca": it.has_ca.then_some("backend-ca.pem"),
+            "certificate": it.has_certificate.then_some("gateway.pem"),
+            "key": it.has_certificate.then_some("gateway.key"),
+        }))),
         "verify": pool.is_unverified.then_some(false),
     }));
     if long == json!({"url": urls}) { urls } else { long }

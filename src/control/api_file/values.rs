@@ -2,7 +2,6 @@
 
 use std::borrow::Cow;
 use std::net::IpAddr;
-use std::ops::RangeInclusive;
 
 use ipnet::IpNet;
 use reqwest::Url;
@@ -11,23 +10,38 @@ use serde::{Deserialize, Deserializer, de};
 use serde_json::Value;
 
 use crate::pattern::RoutePattern;
+use crate::quantities::{DURATION, QUOTA, RATE, SIZE, count, quota, rate, seconds, size};
 use crate::variables;
 use turnpike_mapping::http_parameters::{Direction, is_reserved, parse_value};
-use turnpike_model::duration;
 use turnpike_model::http::DEFAULT;
 use turnpike_model::rest::{Measure, Strings, Verb};
+use turnpike_model::service::{ServiceAddress, origin_of};
 use turnpike_model::spelling::likely;
 use turnpike_model::text::is_alphanumeric_or;
-use turnpike_model::transparent::MAX_REQUEST_MIB;
 
 /// The value of `cors` that leaves preflight requests to the backend.
 pub(crate) const TO_BACKEND: &str = "backend";
 /// Maximum length of the name of an API, an environment or a plan.
 const MAX_NAME: usize = 40;
-/// The periods over which a web ACL can count an address's requests, in seconds.
-const WINDOWS: [u64; 4] = [60, 120, 300, 600];
-/// The limits that a web ACL can have for an address.
-const ADDRESS_LIMITS: RangeInclusive<u32> = 10..=2_000_000_000;
+/// Maximum length of a prefix.
+const MAX_PREFIX: usize = 200;
+/// Maximum length of the template of a rewrite or a redirect.
+const MAX_TEMPLATE: usize = 2048;
+/// The statuses of redirects.
+const REDIRECTS: [u16; 5] = [301, 302, 303, 307, 308];
+/// The start of a URL in the JSON Schema.
+const WEB_URL: &str = "^[hH][tT][tT][pP][sS]?://";
+
+/// The path in the URL of a backend.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum BackendPath {
+    /// There is none, not even a slash.
+    Absent,
+    /// The request's path follows it.
+    Base,
+    /// It has variables, and takes the place of the request's path.
+    Rewrite(String),
+}
 
 /// Declares types that are read from a string by a function, each with its schema.
 macro_rules! values {
@@ -66,7 +80,7 @@ values! {
     /// One line of any text.
     Line(String) = |text| Ok(text.to_owned()), {"type": ["string", "number", "boolean"]};
     /// The name of an API or an environment.
-    Name(String) = name, {"type": "string"};
+    Name(String) = name, {"type": "string", "pattern": "^[a-z][a-z0-9-]{0,39}$"};
     /// The name of a plan.
     PlanName(String) = |text| word(text, MAX_NAME), {"type": "string"};
     /// The name of a stage.
@@ -76,9 +90,9 @@ values! {
     /// A positive whole number.
     Count(u32) = count, {"type": "integer", "minimum": 1};
     /// A duration in seconds.
-    Seconds(u64) = seconds, {"type": ["string", "integer"], "examples": ["30s", "5m"]};
-    /// A size in MiB.
-    Mebibytes(u32) = mebibytes, {"type": "string", "examples": ["10MiB", "2GiB"]};
+    Seconds(u64) = seconds, {"type": ["string", "integer"], "pattern": DURATION.as_str(), "minimum": 1, "examples": ["30s", "5m"]};
+    /// A size in bytes.
+    Size(u64) = size, {"type": ["string", "integer"], "pattern": SIZE.as_str(), "minimum": 1, "examples": ["10MB", "2GiB"]};
     /// A fixed cost.
     Units(u32) = units, {"type": "integer", "minimum": 0};
     /// The quantity that a plan counts.
@@ -86,25 +100,36 @@ values! {
         {"enum": Measure::NAMES};
     /// A limit, its period as usage plans name it, and the quantity if the text names one.
     Quota((u32, &'static str, Option<Measure>)) = quota,
-        {"type": "string", "examples": ["1000/day", "1000000 units/month"]};
+        {"type": "string", "pattern": QUOTA.as_str(), "examples": ["1000/day", "1000000 units/month"]};
     /// A number of requests, and its period in seconds.
-    Rate((u32, u64)) = rate, {"type": "string", "examples": ["10/second", "100/minute"]};
-    /// A [`Rate`] that a web ACL can count.
-    AddressRate((u32, u64)) = address_rate, {"type": "string", "examples": ["300/minute"]};
+    Rate((u32, u64)) = rate, {"type": "string", "pattern": RATE.as_str(), "examples": ["10/second", "100/minute"]};
     /// An address or a CIDR block.
     Network(IpNet) = network, {"type": "string", "examples": ["192.0.2.0/24"]};
     /// The origin of a web page.
     Origin(String) = origin, {"type": "string", "examples": ["https://app.example.com", "backend"]};
     /// An HTTP method.
     Method(String) = method, {"type": "string", "examples": ["GET", "POST"]};
-    /// The URL of a backend, and whether it was written with a path.
-    BackendUrl((Url, bool)) = backend, {"type": "string", "examples": ["http://localhost:8000"]};
+    /// The URL of a backend, and the path with which it was written.
+    BackendUrl((Url, BackendPath)) = backend, {"type": "string", "pattern": WEB_URL, "examples": ["http://localhost:8000"]};
+    /// A path and a query with the variables of a route.
+    Rewrite(String) = rewrite, {"type": "string", "pattern": "^/", "examples": ["/api/{rest}"]};
+    /// A URL, or a path within the service, with the variables of a route.
+    Location(String) = location, {"type": "string", "pattern": format!("^/|{WEB_URL}"), "examples": ["/new/{rest}"]};
+    /// The status of a response.
+    Status(u16) = |text| status(text).ok_or("expected a status from 200 to 599".into()), {"type": "integer", "minimum": 200, "maximum": 599};
+    /// The status of a redirect.
+    Moved(u16) = |text| status(text).filter(|it| REDIRECTS.contains(it)).ok_or("expected 301, 302, 303, 307 or 308".into()), {"enum": REDIRECTS};
+    /// The method and the target of a test's request.
+    TestRequest((String, String)) = test_request, {"type": "string", "examples": ["GET /pets/1"]};
+    /// The address of a caller.
+    Caller(IpAddr) = |text| text.parse().map_err(|_| "expected an IP address".into()), {"type": "string"};
     /// The URL of an issuer of tokens.
-    Issuer(String) = |text| web_url(text).map(|_| text.to_owned()), {"type": "string"};
+    Issuer(String) = |text| web_url(text).map(|_| text.to_owned()), {"type": "string", "pattern": WEB_URL};
     /// A scope of a token.
     Scope(String) = scope, {"type": "string"};
-    /// A host name.
-    HostName(String) = host_name, {"type": "string", "examples": ["api.example.com"]};
+    /// A host name, and the prefix of a service's paths.
+    Address(ServiceAddress) = address,
+        {"type": "string", "pattern": "^[a-zA-Z0-9-]+(\\.[a-zA-Z0-9-]+)+(/[-._a-zA-Z0-9]+)*/?$", "examples": ["api.example.com/orders"]};
     /// The name of a header, in lowercase, or `*`.
     HeaderName(String) = header_name, {"type": "string"};
     /// The name of a header that a mapping may change.
@@ -174,69 +199,10 @@ pub(crate) fn flag(text: &str) -> Result<bool, String> {
     }
 }
 
-fn count(text: &str) -> Result<u32, String> {
-    let number = text.trim().parse::<i32>().ok().filter(|number| *number > 0);
-    number.map(i32::unsigned_abs).ok_or_else(|| format!("expected a number from 1 to {}", i32::MAX))
-}
-
-fn seconds(text: &str) -> Result<u64, String> {
-    let seconds = duration::seconds(text).filter(|it| *it > 0 && !text.contains("ms"));
-    seconds.ok_or_else(|| "expected a duration such as 30s, 5m or 1h".into())
-}
-
-fn mebibytes(text: &str) -> Result<u32, String> {
-    let sizes = [("MiB", 1), ("GiB", 1024)].into_iter();
-    let mut sizes = sizes.filter_map(|(unit, size)| {
-        count(text.strip_suffix(unit)?).ok()?.checked_mul(size).filter(|it| *it <= MAX_REQUEST_MIB)
-    });
-    sizes.next().ok_or_else(|| "expected a size from 1MiB to 1024GiB, such as 10MiB".into())
-}
-
-fn per_period(text: &str) -> Option<(u32, String)> {
-    let (number, period) = text.split_once('/')?;
-    Some((count(number).ok()?, period.trim().to_ascii_lowercase()))
-}
-
 fn units(text: &str) -> Result<u32, String> {
     let advice = "or {header: NAME} or {json: PATH} for a cost that the backend reports";
     let expected = |_| format!("expected a number from 0 to {}, {advice}", i32::MAX);
     if text == "0" { Ok(0) } else { count(text).map_err(expected) }
-}
-
-fn quota(text: &str) -> Result<(u32, &'static str, Option<Measure>), String> {
-    let (amount, period) = text.split_once('/').unwrap_or_default();
-    let number = amount.trim_end_matches(|it: char| it.is_ascii_alphabetic() || it == ' ');
-    let parsed = per_period(&format!("{number}/{period}")).and_then(|(limit, period)| {
-        let measure = match amount[number.len()..].trim().to_ascii_lowercase().as_str() {
-            "" => None,
-            word => Some(Measure::parse(word)?),
-        };
-        let mut known = ["DAY", "WEEK", "MONTH"].into_iter();
-        Some((limit, known.find(|it| it.eq_ignore_ascii_case(&period))?, measure))
-    });
-    let advice = "expected a number per day, week or month, such as 1000/day or 1000000 \
-                  units/month, of at most 2147483647; for a shorter period, use rate";
-    parsed.ok_or_else(|| advice.into())
-}
-
-fn rate(text: &str) -> Result<(u32, u64), String> {
-    let parsed = per_period(text).and_then(|(limit, period)| {
-        let period = match period.as_str() {
-            "second" | "s" => 1,
-            "minute" | "min" => 60,
-            "hour" | "h" => 3600,
-            other => seconds(other).ok().filter(|it| *it <= 3600)?,
-        };
-        Some((limit, period))
-    });
-    parsed.ok_or_else(|| "expected a number per second, minute or hour, such as 10/second".into())
-}
-
-fn address_rate(text: &str) -> Result<(u32, u64), String> {
-    let parsed = rate(text).ok();
-    let parsed = parsed.filter(|it| ADDRESS_LIMITS.contains(&it.0) && WINDOWS.contains(&it.1));
-    parsed
-        .ok_or_else(|| "expected at least 10 per minute, 2m, 5m or 10m, such as 300/minute".into())
 }
 
 fn network(text: &str) -> Result<IpNet, String> {
@@ -258,7 +224,16 @@ fn origin(text: &str) -> Result<String, String> {
     if text == TO_BACKEND {
         return Ok(text.to_owned());
     }
-    turnpike_import::origin(text).map_err(str::to_owned)
+    let Some((scheme, parent)) = text.split_once("://*.") else {
+        return turnpike_import::origin(text).map_err(str::to_owned);
+    };
+    let origin = turnpike_import::origin(&format!("{scheme}://{parent}"))?;
+    let expected = "the subdomains of your own domain, such as https://*.example.com";
+    require(
+        origin.contains('.') && !origin.contains('*'),
+        &origin.replacen("://", "://*.", 1),
+        expected,
+    )
 }
 
 fn method(text: &str) -> Result<String, String> {
@@ -280,9 +255,74 @@ fn web_url(text: &str) -> Result<Url, String> {
     Ok(url)
 }
 
-fn backend(text: &str) -> Result<(Url, bool), String> {
+fn backend(text: &str) -> Result<(Url, BackendPath), String> {
+    let (origin, path) = text.split_at(origin_of(text).len());
+    if path.contains('{') {
+        return Ok((web_url(origin)?, BackendPath::Rewrite(rewrite(path)?)));
+    }
     // The parser adds a slash, but a slash that the user wrote turns off a document's base path.
-    Ok((web_url(text)?, text.split_once("://").is_some_and(|(_, rest)| rest.contains('/'))))
+    Ok((web_url(text)?, if path.is_empty() { BackendPath::Absent } else { BackendPath::Base }))
+}
+
+/// Reads a template, in which `{rest+}` means the same as `{rest}`.
+fn rewrite(text: &str) -> Result<String, String> {
+    let text = text.replace("+}", "}");
+    let mut pieces = text.split('{');
+    let start = pieces.next().unwrap_or_default();
+    let plain = pieces
+        .try_fold(start.to_owned(), |all, it| Some(all + "x" + it.split_once('}')?.1))
+        .unwrap_or_default();
+    let has_dots =
+        plain.split('?').take(1).flat_map(|it| it.split('/')).any(|it| it == "." || it == "..");
+    if text.contains("${")
+        || text.contains("/$")
+            && text.split("/$").skip(1).any(|it| it.starts_with(char::is_numeric))
+    {
+        return Err("write a variable of the route as {name}, without $".into());
+    }
+    let is_valid = plain.starts_with('/')
+        && !plain.starts_with("//")
+        && !has_dots
+        && text.len() <= MAX_TEMPLATE
+        && is_alphanumeric_or(&plain, "-._~!$&'()*+,;=:@/?%[]");
+    require(is_valid, &text, "a path such as /api/{rest}, with other characters than ASCII escaped")
+}
+
+fn location(text: &str) -> Result<String, String> {
+    let (url, fragment) = text.split_at(text.find('#').unwrap_or(text.len()));
+    let origin = if url.starts_with('/') {
+        ""
+    } else {
+        origin_of(url).split('?').next().unwrap_or_default()
+    };
+    if origin.contains('{') {
+        return Err(
+            "a variable cannot be a part of the host, because the caller would choose it".into()
+        );
+    } else if !url.starts_with('/') {
+        web_url(origin)
+            .map_err(|_| "expected a path such as /new/{rest}, or an http or https URL")?;
+    }
+    let rest = &url[origin.len()..];
+    let path = rewrite(&[if rest.starts_with('/') { "" } else { "/" }, rest].concat())?;
+    let is_valid = fragment.bytes().all(|it| it.is_ascii_graphic() && !b"{}".contains(&it));
+    require(is_valid, &[origin, &path, fragment].concat(), "a fragment without variables")
+}
+
+pub(crate) fn status(text: &str) -> Option<u16> {
+    text.parse().ok().filter(|it| (200..600).contains(it))
+}
+
+fn test_request(text: &str) -> Result<(String, String), String> {
+    match text.split_whitespace().collect::<Vec<_>>()[..] {
+        [target] if target.starts_with('/') => Ok(("GET".to_owned(), target.to_owned())),
+        [method, target]
+            if target.starts_with('/') && is_alphanumeric_or(method, "-") && method != "ANY" =>
+        {
+            Ok((method.to_ascii_uppercase(), target.to_owned()))
+        }
+        _ => Err("expected a method and a path within the service, such as GET /pets/1".into()),
+    }
 }
 
 fn scope(text: &str) -> Result<String, String> {
@@ -290,10 +330,30 @@ fn scope(text: &str) -> Result<String, String> {
     require(is_valid, text, "one scope, or a list of scopes")
 }
 
-fn host_name(text: &str) -> Result<String, String> {
-    let is_label = |it: &str| (1..=63).contains(&it.len()) && is_alphanumeric_or(it, "-");
-    let is_valid = text.len() <= 253 && text.contains('.') && text.split('.').all(is_label);
-    require(is_valid, &text.to_ascii_lowercase(), "a host name such as api.example.com")
+fn address(text: &str) -> Result<ServiceAddress, String> {
+    let (host, prefix) = text
+        .strip_suffix('/')
+        .unwrap_or(text)
+        .split_once('/')
+        .map_or((text.trim_end_matches('/'), None), |it| (it.0, Some(it.1)));
+    let is_label = |it: &str| {
+        (1..=63).contains(&it.len()) && is_alphanumeric_or(it, "-") && it.trim_matches('-') == it
+    };
+    let is_name = host.rsplit_once('.').is_some_and(|it| it.1.parse::<u32>().is_err());
+    let host = require(
+        host.len() <= 253 && is_name && host.split('.').all(is_label),
+        host,
+        "a host name such as api.example.com, or api.example.com/orders",
+    )?;
+    let is_segment = |it: &str| !it.trim_matches('.').is_empty() && is_alphanumeric_or(it, "-._");
+    let is_valid = prefix.is_none_or(|it| it.len() <= MAX_PREFIX && it.split('/').all(is_segment));
+    let expected = format!(
+        "a prefix of up to {MAX_PREFIX} letters, digits and - . _ /, without variables; it covers all paths below"
+    );
+    Ok(ServiceAddress {
+        host: host.to_ascii_lowercase(),
+        prefix: require(is_valid, prefix.unwrap_or_default(), &expected)?,
+    })
 }
 
 fn header_name(text: &str) -> Result<String, String> {
@@ -304,7 +364,8 @@ fn header_name(text: &str) -> Result<String, String> {
 fn mapped_header(text: &str) -> Result<String, String> {
     match header_name(text)?.as_str() {
         "*" => Err("expected a header's name, such as x-tenant".into()),
-        "authorization" => Err("to send the backend a token, use backend-credential".into()),
+        // Only its removal is allowed, which needs the value to tell.
+        "authorization" => Ok("authorization".into()),
         "host" => Err("to choose the backend's Host, use backend-host".into()),
         name if name.starts_with("access-control-") => Err("use cors for this header".into()),
         name if is_reserved(name) => Err("the gateway manages this header".into()),
@@ -323,6 +384,19 @@ fn header_value(text: &str) -> Result<String, String> {
 
 fn log_format(text: &str) -> Result<String, String> {
     variables::check(text)?;
+    if [
+        "$request.",
+        "${request.",
+        "$stageVariables.",
+        "${stageVariables.",
+        "$response.",
+        "${response.",
+    ]
+    .iter()
+    .any(|it| text.contains(it))
+    {
+        return Err("a log has only $context variables, such as $context.identity.userAgent".into());
+    }
     require(text.contains("$context.requestId"), text, "a format that includes $context.requestId")
 }
 

@@ -7,7 +7,8 @@ const NAMES: &str = "accountId apiId authorizer.error authorizer.latency \
     authorizer.status cipherSuite customDomain.basePathMatched dataProcessed deploymentId \
     domainName domainPrefix error.message error.messageString error.responseType \
     error.validationErrorString extendedRequestId grpc.status httpMethod identity.apiKey \
-    identity.apiKeyId identity.sourceIp identity.userAgent integration.error \
+    identity.apiKeyId identity.clientCert.issuerDN identity.clientCert.serialNumber \
+    identity.clientCert.subjectDN identity.sourceIp identity.userAgent integration.error \
     integration.integrationStatus integration.latency integration.status \
     integration.timeToAllHeaders integration.timeToFirstContent integrationErrorMessage \
     integrationLatency integrationStatus isCanaryRequest operationName path protocol requestId \

@@ -1,25 +1,25 @@
 //! The service that a file describes, with the checks that need more than one setting.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use crate::costs::FileCosts;
-use crate::document::{ApiDocument, PublishedRoute};
-use crate::file::{Environment, MAX_PLANS};
-use crate::forms::Several;
-use crate::options::{self, LOG_FORMAT, PlanLimits, log_format_with_units, token_rate};
+use crate::document::ApiDocument;
+use crate::file::Environment;
+use crate::hosts::{self, HostSettings};
+use crate::inputs::{DocumentSource, InputKind};
+use crate::options::{self, LOG_FORMAT, PlanLimits, log_format_with_units};
 use crate::pattern::RoutePattern;
-use crate::published;
 use crate::routes::{Layers, RouteLayer};
-use crate::settings::{KeySource, Portal, Source};
-use crate::values::{Flag, RouteKey, suggestion};
-use crate::warnings;
+use crate::settings::Headers;
+use crate::values::{Flag, MappedHeader};
 use crate::yaml::FileError;
+use crate::{combined, published, warnings};
 use turnpike_model::access::{PatternRouter, Routing};
 use turnpike_model::annotations::Annotations;
 use turnpike_model::http::ServiceStage;
-use turnpike_model::service::{RouteAuth, RouteRate, Service, ServiceRoute};
+use turnpike_model::rest::Strings;
+use turnpike_model::service::{PoolTls, Service};
 use turnpike_model::transparent::is_credential_header;
-use turnpike_sales::Terms;
 
 /// Maximum size of an OpenAPI document, in bytes.
 pub const MAX_DOCUMENT: usize = 4 << 20;
@@ -42,43 +42,28 @@ pub struct WantedApi {
     pub stage: ServiceStage,
     /// The plans, by name.
     pub plans: BTreeMap<String, PlanLimits>,
-    /// The origins that get each of [`Environment::credentials`], by its route's key.
-    pub credential_origins: BTreeMap<String, BTreeSet<String>>,
+    /// The inputs that backends get.
+    pub secrets: Vec<SecretUse>,
+    /// The name of the file.
+    pub file_name: String,
+    /// The values of the file's inputs, as far as its reader has sent them.
+    pub inputs: Strings,
     /// The settings that are valid, but may not do what their author expects.
     pub warnings: Vec<String>,
     /// The repairs that the OpenAPI document needed.
     pub repairs: Vec<String>,
 }
 
-/// Where a file's OpenAPI document is.
-pub enum DocumentSource<'a> {
-    /// In the file at this path.
-    Path(&'a str),
-    /// In the API file itself.
-    Text(&'a str),
-}
-
-/// One `backend-credential` of a file.
-pub struct CredentialUse<'a> {
-    /// The key of its route; empty at the top level.
-    pub route: &'a str,
-    /// Where its value is.
-    pub source: Source,
-    /// The name of its header.
-    pub header: &'a str,
-}
-
-impl CredentialUse<'_> {
+/// An input that is stored as a secret of some backends.
+pub struct SecretUse {
+    /// The input's [setting](crate::FileInput::setting).
+    pub setting: String,
     /// The owner under which its value is stored.
-    pub fn owner(&self) -> String {
-        crate::pattern::parse(self.route).map(|it| it.shape()).unwrap_or_default()
-    }
-
-    /// The keys that lead to the setting.
-    pub fn keys(&self) -> Vec<&str> {
-        let start = if self.route.is_empty() { &[][..] } else { &["routes", self.route] };
-        [start, &["backend-credential"]].concat()
-    }
+    pub owner: String,
+    /// The name of its header, or of its part of the TLS settings.
+    pub name: String,
+    /// The origins that get it.
+    pub origins: BTreeSet<String>,
 }
 
 impl WantedApi {
@@ -95,7 +80,7 @@ impl WantedApi {
         for published in published::routes(&file, (&document, &documented), &layers, &service.cors)?
         {
             let pattern = published.pattern.clone();
-            let mut route = route(&file, &layers, published)?;
+            let mut route = combined::route((&file, &service), &layers, published)?;
             if route.auth.needs_key {
                 route.cost = costs.of(&pattern)?;
             }
@@ -111,91 +96,58 @@ impl WantedApi {
         }
         let pools = all.iter().filter_map(|it| it.destination.as_ref()?.pool.clone());
         service.pools = pools.map(|pool| (pool.name.clone(), pool)).collect();
-        if service.pools.len() > MAX_POOLS {
-            return Err(
-                file.error(&["routes"], format!("a service can have at most {MAX_POOLS} pools"))
-            );
-        } else if file.portal().is_some() && service.routes.len() > MAX_PAGES {
-            return Err(file.error(
-                &["portal"],
-                format!("a portal can show at most {MAX_PAGES} routes of a service"),
-            ));
+        check_counts(&file, &service)?;
+        let mut plans = options::plans(&file)?;
+        if plans.is_empty()
+            && file.shared_plans.is_empty()
+            && service.routes.values().any(|it| it.auth.needs_key)
+        {
+            plans.insert(DEFAULT_PLAN.to_owned(), PlanLimits::default());
         }
-        let plans = plans(&file, service.routes.values().any(|route| route.auth.needs_key))?;
+        options::check_offers(&file, &plans)?;
         let mut warnings = warnings::all(&file, (&document, &documented), &service, &layers);
         warnings.extend(costs.warnings(&plans));
-        let (credential_origins, stage) = (credential_origins(&all), options::of_stage(&file)?);
+        let (secrets, stage) = (secrets(&file, &all)?, options::of_stage(&file)?);
         let ApiDocument { stored, annotations, repairs, .. } = document;
         service.document = stored;
-        Ok(Self { file, service, annotations, stage, plans, credential_origins, warnings, repairs })
+        let (file_name, inputs) = Default::default();
+        Ok(Self {
+            file,
+            service,
+            annotations,
+            stage,
+            plans,
+            secrets,
+            file_name,
+            inputs,
+            warnings,
+            repairs,
+        })
+    }
+
+    /// The host of each of the file's [addresses](Environment::addresses).
+    pub fn hosts(&self) -> impl Iterator<Item = HostSettings<'_>> {
+        hosts::all(&self.file, &self.inputs)
+    }
+
+    /// Whether the service has plans of its own or shared ones.
+    pub fn has_plans(&self) -> bool {
+        !self.plans.is_empty() || !self.file.shared_plans.is_empty()
     }
 
     /// Whether anyone may call every route.
     pub fn is_open(&self) -> bool {
-        self.service.firewall.allow.is_none()
-            && self.service.routes.values().all(|route| route.auth.is_open())
+        let service = &self.service;
+        self.hosts().all(|it| it.needs_clients != Some(true))
+            && service.routes.values().all(|it| it.auth.is_open() && service.allow_of(it).is_none())
     }
 
-    /// The format of the access log, if there is one.
+    /// The format of the access log, if there is one. A shared plan may count units.
     pub fn log_format(&self) -> Option<String> {
-        let has_units = self.plans.values().any(PlanLimits::counts_units);
+        let has_units =
+            !self.file.shared_plans.is_empty() || self.plans.values().any(PlanLimits::counts_units);
         let default = if has_units { log_format_with_units() } else { LOG_FORMAT.to_owned() };
         Some(self.file.settings.logs.as_ref()?.format.as_ref().map_or(default, |it| it.0.clone()))
-    }
-}
-
-impl Environment {
-    /// The name of the stage.
-    pub fn stage(&self) -> &str {
-        self.settings.stage.as_ref().map_or("live", |it| &it.0)
-    }
-
-    /// The OpenAPI document.
-    pub fn openapi(&self) -> Option<DocumentSource<'_>> {
-        let value = self.settings.openapi.as_ref()?.trim();
-        Some(if value.contains('\n') || value.starts_with('{') {
-            DocumentSource::Text(value)
-        } else {
-            DocumentSource::Path(value)
-        })
-    }
-
-    /// The domain name.
-    pub fn domain(&self) -> Option<&str> {
-        self.settings.domain.as_ref().map(|it| it.name.0.as_str())
-    }
-
-    /// Whether the domain name's certificate comes from the cluster's authority.
-    pub fn uses_acme(&self) -> bool {
-        let mut domain = self.settings.domain.iter();
-        domain.any(|it| it.certificate.is_none() && it.tls != Some(Flag(false)))
-    }
-
-    /// Where the domain name's certificate and its key are.
-    pub fn certificate(&self) -> Option<(&Source, &Source)> {
-        let domain = self.settings.domain.as_ref()?;
-        domain.certificate.as_deref().zip(domain.key.as_deref())
-    }
-
-    /// The credentials for backends.
-    pub fn credentials(&self) -> Vec<CredentialUse<'_>> {
-        let of_routes = self.route_keys.iter().filter_map(|key| {
-            let own = self.settings.routes.get(&RouteKey(crate::pattern::parse(key).ok()?))?;
-            Some((key.as_str(), own.backend_credential.as_ref()?))
-        });
-        let all = self.settings.backend_credential.iter().map(|it| ("", it)).chain(of_routes);
-        all.map(|(route, it)| CredentialUse { route, source: it.source(), header: it.header() })
-            .collect()
-    }
-
-    /// Whether the file itself has a plan with this name.
-    pub fn names_plan(&self, name: &str) -> bool {
-        self.settings.plans.keys().any(|it| it.0 == name)
-    }
-
-    /// The portal that shows the API.
-    pub fn portal(&self) -> Option<&Portal> {
-        self.settings.portal.as_deref()
     }
 }
 
@@ -207,39 +159,48 @@ fn check(file: &Environment) -> Result<(), FileError> {
     if validations.any(|it| *it == Some(Flag(true))) && settings.openapi.is_none() {
         return Err(file.error(&["validate"], "validation needs a document; add the key openapi"));
     }
-    if settings.plans.len() > MAX_PLANS {
-        return Err(file.error(&["plans"], format!("an API can have at most {MAX_PLANS} plans")));
-    }
-    for credential in file.credentials() {
-        credential.source.check().map_err(|why| file.error(&credential.keys(), why))?;
-        if !is_credential_header(credential.header) {
-            let keys = [&credential.keys()[..], &["header"]].concat();
+    for input in file.inputs() {
+        input.source.check().map_err(|why| file.error(&input.path(), why))?;
+        if matches!(input.kind, InputKind::Credential(header) if !is_credential_header(header)) {
+            let keys = [&input.path()[..], &["header"]].concat();
             return Err(file.error(&keys, "expected an end-to-end header, such as x-token"));
         }
     }
-    for (plan, offer) in file.portal().into_iter().flat_map(Portal::offers) {
-        let (price, checkout, requires_approval) = offer.terms();
-        let terms = Terms {
-            requires_approval,
-            price: price.map(Into::into),
-            checkout_url: checkout.map(Into::into),
-        };
-        let problem = |it: turnpike_sales::Error| it.to_string().replace("checkoutUrl", "checkout");
-        terms
-            .after(Terms::default())
-            .map_err(|it| file.error(&["portal", "offers", plan], problem(it)))?;
-    }
-    let Some(domain) = &settings.domain else { return Ok(()) };
-    let problem = match file.certificate() {
-        _ if domain.certificate.is_some() != domain.key.is_some() => "set both certificate and key",
-        Some(_) if domain.tls == Some(Flag(false)) => "remove the certificate, or `tls: false`",
-        Some((certificate, key)) => {
-            certificate.check().map_err(|why| file.error(&["domain", "certificate"], why))?;
-            return key.check().map_err(|why| file.error(&["domain", "key"], why));
-        }
-        None => return Ok(()),
+    let name = MappedHeader("authorization".to_owned());
+    let sets_token = |it: &Headers| {
+        it.request.get(&name).is_some_and(Option::is_some) || it.response.contains_key(&name)
     };
-    Err(file.error(&["domain"], problem))
+    let of_route =
+        settings.routes.iter().find(|it| sets_token(&it.1.headers)).map(|it| it.0.0.to_string());
+    if sets_token(&settings.headers) || of_route.is_some() {
+        let start = of_route.as_ref().map_or(vec![], |it| vec!["routes", it]);
+        let problem = "a request's authorization can only be null; to send the backend a token, use backend-credential";
+        return Err(file.error(&[&start[..], &["headers"]].concat(), problem));
+    } else if settings.backend.is_none() && settings.backend_credential.is_some() {
+        return Err(
+            file.error(&["backend-credential"], "add the backend that gets this credential")
+        );
+    }
+    hosts::check(file)
+}
+
+fn check_counts(file: &Environment, service: &Service) -> Result<(), FileError> {
+    let (key, problem) = match () {
+        () if service.routes.is_empty() && file.settings.backend.is_none() => {
+            ("backend", "add a backend, such as http://localhost:8000".to_owned())
+        }
+        () if service.routes.is_empty() => {
+            ("unlisted", "the service would reject all requests; add routes".to_owned())
+        }
+        () if service.pools.len() > MAX_POOLS => {
+            ("routes", format!("a service can have at most {MAX_POOLS} pools"))
+        }
+        () if file.portal().is_some() && service.routes.len() > MAX_PAGES => {
+            ("portal", format!("a portal can show at most {MAX_PAGES} routes of a service"))
+        }
+        () => return Ok(()),
+    };
+    Err(file.error(&[key], problem))
 }
 
 fn read_document(
@@ -266,91 +227,34 @@ fn read_document(
         .map_err(error)
 }
 
-/// Combines the layers that cover a route.
-fn route(
-    file: &Environment,
-    layers: &Layers<'_>,
-    published: PublishedRoute,
-) -> Result<ServiceRoute, FileError> {
-    let PublishedRoute { pattern, base, has_trailing_slash, documentation } = published;
-    let auth = checked_auth(file, layers, &pattern)?;
-    let mut route =
-        ServiceRoute { auth, has_trailing_slash, documentation, ..ServiceRoute::default() };
-    let top = &layers.all[0];
-    for layer in layers.covering(&pattern) {
-        if let Some(backend) = &layer.destination {
-            route.backend = format!("{}{}", backend.origin, backend.path.as_ref().unwrap_or(&base));
-            // The top level's credential goes only to the top level's servers.
-            let is_theirs = || {
-                top.destination.as_ref().is_some_and(|it| {
-                    it.origin == backend.origin || backend.origins().is_subset(&it.origins())
-                })
-            };
-            let credential = layer.credential.or(top.credential.filter(|_| is_theirs()));
-            route.credential_header = credential.map(|it| it.header().to_owned());
-            let owner = layer.credential.and(layer.pattern.as_ref());
-            route.credential_owner = owner.map(RoutePattern::shape).unwrap_or_default();
+/// The inputs that backends get. A server has one set of TLS settings, whichever route calls it.
+fn secrets(file: &Environment, layers: &[RouteLayer<'_>]) -> Result<Vec<SecretUse>, FileError> {
+    let by_key: HashMap<_, _> =
+        layers.iter().filter(|it| it.destination.is_some()).map(|it| (it.key, it)).collect();
+    let (mut all, mut sources) = (Vec::new(), HashMap::new());
+    for input in file.inputs().into_iter().filter(|it| it.keys[0] != "domain") {
+        let Some(layer) = by_key.get(input.route()) else { continue };
+        let origins = layer.destination.as_ref().map(|it| it.origins()).unwrap_or_default();
+        let (owner, name) = match input.kind {
+            InputKind::Credential(header) => (
+                layer.pattern.as_ref().map(RoutePattern::shape).unwrap_or_default(),
+                header.to_owned(),
+            ),
+            _ => (PoolTls::OWNER.to_owned(), input.keys[input.keys.len() - 1].clone()),
+        };
+        let mut differs = |origin: &&String| {
+            *sources
+                .entry((owner.clone(), name.clone(), (*origin).clone()))
+                .or_insert(input.source.clone())
+                != input.source
+        };
+        if let Some(origin) = origins.iter().find(&mut differs) {
+            return Err(file.error(
+                &input.path(),
+                format!("another backend gives {origin} another {name}; use the same"),
+            ));
         }
-        layer.add_headers(&mut route.request, &mut route.response);
-        if let Some((own, pattern)) = layer.settings.zip(layer.pattern.as_ref()) {
-            let limit = token_rate(file, &["routes", layer.key], &own.rate, &own.burst)?;
-            route.rate =
-                limit.map(|limit| RouteRate { bucket: pattern.to_string(), limit }).or(route.rate);
-        }
+        all.push(SecretUse { setting: input.setting(), owner, name, origins });
     }
-    Ok(route)
-}
-
-/// Rejects a route that no caller could use, or that would take requests past another route's `auth`.
-fn checked_auth(
-    file: &Environment,
-    layers: &Layers<'_>,
-    route: &RoutePattern,
-) -> Result<RouteAuth, FileError> {
-    let (deciding, auth) = layers.deciding(route);
-    let sources = Several::of(&file.settings.key_sources);
-    let lacks_header = !sources.is_empty() && !sources.contains(&KeySource::XApiKey);
-    if auth.needs_key && auth.token.is_some() && lacks_header {
-        let problem = "add x-api-key, because a token takes the Authorization header";
-        return Err(file.error(&["key-sources"], problem));
-    }
-    let is_stricter =
-        |it: &&RouteLayer<'_>| it.auth.as_ref().is_some_and(|own| auth.admits_more_than(own));
-    let mut stricter = layers.overlapping(route).into_iter().filter(is_stricter);
-    let Some(layer) = stricter.find(|it| it.loses_requests_to(route, deciding.pattern.as_ref()))
-    else {
-        return Ok(auth);
-    };
-    let problem = format!(
-        "the route {route} takes some of these requests without this auth; give it its own auth"
-    );
-    Err(file.error(&["routes", layer.key], problem))
-}
-
-fn credential_origins(layers: &[RouteLayer<'_>]) -> BTreeMap<String, BTreeSet<String>> {
-    let with_credential = layers.iter().filter(|layer| layer.credential.is_some());
-    with_credential
-        .filter_map(|it| Some((it.key.to_owned(), it.destination.as_ref()?.origins())))
-        .collect()
-}
-
-fn plans(file: &Environment, has_keys: bool) -> Result<BTreeMap<String, PlanLimits>, FileError> {
-    let mut all = BTreeMap::new();
-    for (name, plan) in &file.settings.plans {
-        let rate = token_rate(file, &["plans", &name.0], &plan.rate, &plan.burst)?;
-        let limits = PlanLimits::new(plan, rate);
-        let limits = limits.map_err(|why| file.error(&["plans", &name.0, "counts"], why))?;
-        all.insert(name.0.clone(), limits);
-    }
-    if has_keys && all.is_empty() {
-        all.insert(DEFAULT_PLAN.to_owned(), PlanLimits::default());
-    }
-    let mut offered = file.portal().into_iter().flat_map(Portal::offers).map(|(plan, _)| plan);
-    match offered.find(|plan| !all.contains_key(*plan)) {
-        Some(plan) => {
-            let advice = suggestion(plan, all.keys().map(String::as_str));
-            Err(file.error(&["portal", "offers", plan], format!("there is no such plan; {advice}")))
-        }
-        None => Ok(all),
-    }
+    Ok(all)
 }

@@ -16,11 +16,16 @@ pub(crate) fn all(
 ) -> Vec<String> {
     let (settings, routes) = (&file.settings, || service.routes.values());
     let lacks_keys = routes().all(|route| !route.auth.needs_key);
-    let is_exposed = settings.allow.is_none()
-        && routes().any(|it| it.auth.is_open() && it.credential_header.is_some());
+    let is_exposed = routes().any(|it| {
+        it.auth.is_open() && service.allow_of(it).is_none() && it.credential_header.is_some()
+    });
     let no_keys = "this has no effect, because no route requires a key";
     let all = [
-        (lacks_keys && !settings.plans.is_empty(), "plans", no_keys),
+        (
+            lacks_keys && !(settings.plans.is_empty() && file.shared_plans.is_empty()),
+            "plans",
+            no_keys,
+        ),
         (lacks_keys && settings.key_sources.is_some(), "key-sources", no_keys),
         (is_exposed, "backend-credential", "anyone can use it through an open route"),
     ];
@@ -54,7 +59,7 @@ fn unmeant(
                 .filter(|it| pattern.covers(it)),
         )
     };
-    let is_added = layer.destination.is_none()
+    let is_added = !layer.has_destination()
         && covered(pattern).is_empty()
         && covered(&crate::routes::beside(pattern)).is_empty();
     if is_added && usual.admits_more_than(auth) && !document.operations.is_empty() {

@@ -1,12 +1,12 @@
-//! Stores a service's credentials, each for the origins that may get it.
+//! Stores a service's credentials and TLS keys, each for the origins that may get it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use serde_json::json;
 
 use crate::found::Found;
 use crate::staged::Staged;
-use turnpike_api_file::{SettingDifference, WantedApi};
+use turnpike_api_file::{SecretUse, SettingDifference, WantedApi};
 use turnpike_catalog::{Edit, keys};
 use turnpike_control::wire::Error;
 use turnpike_model::service::{BackendSecret, BackendSecrets, ServiceRecord};
@@ -36,30 +36,25 @@ pub(crate) fn read(staged: &Staged<'_>, found: &Found) -> Result<BackendSecrets,
 /// Stores the file's credentials before those that earlier deployments need. Returns the rotations.
 pub(crate) async fn write(
     staged: &Staged<'_>,
-    (wanted, values): (&WantedApi, &BTreeMap<String, String>),
+    wanted: &WantedApi,
     record: &ServiceRecord,
     before: &BackendSecrets,
 ) -> Result<Vec<SettingDifference>, Error> {
     let (mut all, mut differences) = (Vec::new(), Vec::new());
-    for credential in wanted.file.credentials() {
-        let Some((value, origins)) =
-            values.get(credential.route).zip(wanted.credential_origins.get(credential.route))
-        else {
-            continue;
-        };
-        let owner = credential.owner();
-        let mut known = origins.iter().filter_map(|it| before.find(&owner, it, credential.header));
+    for SecretUse { setting, owner, name, origins } in &wanted.secrets {
+        let Some(value) = wanted.inputs.get(setting) else { continue };
+        let mut known = origins.iter().filter_map(|it| before.find(owner, it, name));
         let change = match known.clone().next() {
             None => Some((None, "****")),
             Some(_) => {
                 known.any(|it| it != value).then(|| (Some("****".to_owned()), "another value"))
             }
         };
-        differences.extend(change.map(|(old, new)| {
-            SettingDifference::new(credential.keys().join("."), old, Some(new.to_owned()))
-        }));
-        let (origins, header) = (Some(origins.clone()), Some(credential.header.to_owned()));
-        all.push(BackendSecret { origins, header, owner, value: value.clone() });
+        differences.extend(
+            change.map(|(old, new)| SettingDifference::new(setting, old, Some(new.to_owned()))),
+        );
+        let (origins, header) = (Some(origins.clone()), Some(name.clone()));
+        all.push(BackendSecret { origins, header, owner: owner.clone(), value: value.clone() });
     }
     let mut after = BackendSecrets(all);
     after.keep(before, |owner, origin| {

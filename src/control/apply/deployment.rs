@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::json;
 
 use crate::found::{self, Found, Takeover};
-use crate::staged::Staged;
+use crate::staged::{Staged, base_name};
 use turnpike_api_file::{SettingDifference, WantedApi};
 use turnpike_apigateway::openapi::bound;
 use turnpike_catalog::{Edit, keys};
@@ -15,7 +15,7 @@ use turnpike_model::http::{Api, Deployment, RouteSettings, ServiceStage, Stage};
 use turnpike_model::id::{ApiId, DeploymentId, StageName, lowercase_alphanumeric};
 use turnpike_model::json::text;
 use turnpike_model::rest::{AccessLog, Canary, History, Strings};
-use turnpike_model::service::{Service, ServiceDeployment, ServicePool, ServiceRecord};
+use turnpike_model::service::{PoolTls, Service, ServiceDeployment, ServicePool, ServiceRecord};
 use turnpike_model::tags::Tag;
 use turnpike_model::transparent::credential_parameter;
 
@@ -87,7 +87,7 @@ impl<'a> Deployer<'a> {
         staged: &'a Staged<'a>,
         wanted: &'a WantedApi,
         found: &Found,
-        (by, file_name): (&'a str, &str),
+        by: &'a str,
     ) -> Result<Self, Error> {
         let mut drained = BTreeSet::new();
         for pool in found.served.pools.values() {
@@ -100,7 +100,7 @@ impl<'a> Deployer<'a> {
         let (file, Found { api, stage, .. }) = (&wanted.file, found);
         let (name, document) = (file.name(), wanted.service.document.as_ref());
         let api = Api {
-            file: Some(file_name.to_owned()),
+            file: Some(base_name(&wanted.file_name).to_owned()),
             description: document.and_then(|it| it.description.clone()),
             version: document.and_then(|it| it.version.clone()),
             tags: labels(&api.tags),
@@ -210,7 +210,7 @@ impl<'a> Deployer<'a> {
                 staged.control.catalog.read(|documents| edit.copy(documents, &from, &annotations))
             }
             (None, _, Some(read)) => {
-                edit.put(&annotations, &bound(read.clone(), &service.view(self.api.clone())))
+                edit.create(&annotations, &bound(read.clone(), &service.view(self.api.clone())))
             }
             (Some(_), None, _) | (None, _, None) => edit,
         };
@@ -223,9 +223,19 @@ impl<'a> Deployer<'a> {
         let recipients = secured.into_iter().flat_map(|(owner, url)| {
             service.origins_of(url).into_iter().map(|it| ServiceRecord::recipient(owner, &it))
         });
-        record
-            .backends
-            .insert(id.clone(), recipients.chain(service.pools.keys().cloned()).collect());
+        let with_tls = service
+            .routes
+            .values()
+            .filter(|it| service.pool_of(&it.backend).is_some_and(|it| it.tls.is_some()));
+        let with_tls: BTreeSet<_> = with_tls.map(|it| &it.backend).collect();
+        let with_tls = with_tls
+            .into_iter()
+            .flat_map(|url| service.origins_of(url))
+            .map(|it| ServiceRecord::recipient(PoolTls::OWNER, &it));
+        record.backends.insert(
+            id.clone(),
+            recipients.chain(with_tls).chain(service.pools.keys().cloned()).collect(),
+        );
         Ok(id)
     }
 
@@ -260,6 +270,8 @@ impl<'a> Deployer<'a> {
         if staged.value(&key)?.as_ref() != Some(&self.stage) {
             self.stage.updated = staged.control.clock.seconds();
         }
+        // The stage enforces this, whichever deployment it serves. Portals and AWS's clients read it here.
+        self.api.disable_execute_api_endpoint = !self.wanted.stage.only_hosts.is_empty();
         staged.write(&keys::api(&api), &self.api).await?;
         staged.write(&key, &self.stage).await?;
         if record.stage != self.stage.name {

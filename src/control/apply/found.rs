@@ -39,12 +39,27 @@ pub(crate) struct Takeover {
 }
 
 impl Found {
-    /// `stage` is preferred if an API that is no service has several.
-    pub(crate) async fn read(
+    /// Fails if the service belongs to a file with another `name`, as with `shop-test` and the
+    /// environment `test` of `shop`.
+    pub(crate) async fn of_file(
         staged: &Staged<'_>,
         name: &str,
         stage: &str,
+        base_name: Option<&str>,
     ) -> Result<Option<Self>, Error> {
+        let found = Box::pin(Self::read(staged, name, stage)).await?;
+        let known =
+            found.as_ref().map(|it| it.record.base_name.as_str()).filter(|it| !it.is_empty());
+        match known.zip(base_name).filter(|(known, own)| known != own) {
+            Some((known, _)) => Err(Error::conflict(format!(
+                "The service {name} belongs to a file with the name {known}. Give this file another name."
+            ))),
+            None => Ok(found),
+        }
+    }
+
+    /// `stage` is preferred if an API that is no service has several.
+    async fn read(staged: &Staged<'_>, name: &str, stage: &str) -> Result<Option<Self>, Error> {
         let key = keys::service(name);
         if let Some(found) = staged.get(&key)? {
             staged.edit(Edit::new().rely_on(&key, &found)).await?;

@@ -1,17 +1,19 @@
-//! A service's usage plans. No operation deletes keys or usage.
+//! The usage plans of files. No operation deletes keys or usage.
+
+use std::collections::HashSet;
 
 use serde_json::{Value, json};
 
 use crate::found::plans_of;
 use crate::staged::Staged;
-use turnpike_api_file::{PlanLimits, SettingValues, WantedApi};
+use turnpike_api_file::{Environment, PlanLimits, SettingDifference, SettingValues, WantedApi};
 use turnpike_apigateway::apigateway::usage_report;
 use turnpike_catalog::keys;
 use turnpike_control::wire::{Call, Error};
 use turnpike_import::PLAN_TAG;
-use turnpike_model::id::UsagePlanId;
+use turnpike_model::id::{ApiId, UsagePlanId};
 use turnpike_model::json::{items, text};
-use turnpike_model::rest::{ApiStage, UsagePlan};
+use turnpike_model::rest::UsagePlan;
 use turnpike_model::service::ServiceRecord;
 use turnpike_model::tags::Tag;
 use turnpike_observe::clock::rfc3339;
@@ -36,21 +38,57 @@ pub(crate) fn current<'r>(
     Ok(all)
 }
 
-/// Those plans in the file's terms.
+/// A plan in a file's terms.
+pub(crate) fn settings_of(name: &str, plan: &UsagePlan) -> SettingValues {
+    let limits = PlanLimits::of(plan).settings().into_iter();
+    let limits = limits.map(|(setting, value)| (format!("plans.{name}.{setting}"), value));
+    limits.chain([(format!("plans.{name}"), format!("usage plan {}", plan.name).into())]).collect()
+}
+
+/// The service's plans in the file's terms.
 pub(crate) fn settings(
     staged: &Staged<'_>,
     record: &ServiceRecord,
 ) -> Result<SettingValues, Error> {
-    let mut all = SettingValues::new();
-    for (name, plan) in current(staged, record)? {
-        let own = PlanLimits::of(&plan).settings().into_iter();
-        all.extend(own.map(|(setting, value)| (format!("plans.{name}.{setting}"), value)));
-        all.insert(format!("plans.{name}"), format!("usage plan {}", plan.name).into());
-    }
-    Ok(all)
+    let shared = record
+        .shared_plans
+        .iter()
+        .map(|(name, id)| (format!("plans.{name}"), format!("shared plan {id}").into()));
+    Ok(current(staged, record)?
+        .iter()
+        .flat_map(|(name, plan)| settings_of(name, plan))
+        .chain(shared)
+        .collect())
 }
 
-/// Gives the service the file's plans. Returns the names of the removed plans that have keys.
+/// Marks the removal of a plan's limit as an opening, and returns it unless the file states it.
+pub(crate) fn weigh(
+    difference: &mut SettingDifference,
+    file: &Environment,
+    has_existed: bool,
+    notes: &mut Vec<String>,
+) -> Option<String> {
+    match difference.setting.split('.').collect::<Vec<_>>()[..] {
+        ["plans", name, limit @ ("quota" | "rate")] if difference.after.is_none() => {
+            difference.opens_access = true;
+            return (!file.is_off(&["plans", name, limit])).then(|| format!("remove the {limit} of the plan {name}"));
+        }
+        ["plans", name, "counts"] if has_existed => notes.push(format!(
+            "the plan {name} will count another quantity, and its earlier usage is not converted; to \
+             keep both apart, add a new plan instead"
+        )),
+        _ => {}
+    }
+    None
+}
+
+/// Creates a plan without limits and stages.
+pub(crate) async fn create(staged: &Staged<'_>, name: &str) -> Result<UsagePlan, Error> {
+    let created = staged.call("POST", "/usageplans", json!({"name": name})).await?;
+    staged.require(&keys::usage_plan(&UsagePlanId::new(text(&created["id"]))))
+}
+
+/// Gives the service the file's own plans. Returns the names of the removed plans that have keys.
 pub(crate) async fn write(
     staged: &Staged<'_>,
     wanted: &WantedApi,
@@ -60,7 +98,7 @@ pub(crate) async fn write(
     let removed =
         current(staged, record)?.into_iter().filter(|it| !wanted.plans.contains_key(it.0));
     for (name, plan) in Vec::from_iter(removed.map(|(name, plan)| (name.to_owned(), plan))) {
-        with_keys.extend(has_keys(staged, &plan).then(|| name.clone()));
+        with_keys.extend(has_keys(staged, &plan.id).then(|| name.clone()));
         if release(staged, record, &plan).await? {
             record.plans.remove(&name);
         }
@@ -71,14 +109,15 @@ pub(crate) async fn write(
             record.plans.get(name).map(|id| staged.value(&keys::usage_plan(id))).transpose()?;
         let plan = match known.flatten() {
             Some(plan) => plan,
-            None => {
-                let created =
-                    staged.call("POST", "/usageplans", json!({"name": full_name})).await?;
-                staged.require(&keys::usage_plan(&UsagePlanId::new(text(&created["id"]))))?
-            }
+            None => create(staged, &full_name).await?,
         };
         record.plans.insert(name.clone(), plan.id.clone());
-        update(staged, record, &plan, (&full_name, limits)).await?;
+        let others = plan.api_stages.iter().map(|it| &it.api).filter(|it| **it != record.api);
+        set_stages(staged, &plan, [&*record], &others.collect()).await?;
+        set_limits(staged, &plan, &full_name, limits).await?;
+    }
+    if record.former_stage.is_none() {
+        return Ok(with_keys);
     }
     // The keys of further plans keep working in a renamed stage.
     for plan in plans_of(staged, &record.api)?.values() {
@@ -112,17 +151,30 @@ pub(crate) async fn write(
     Ok(with_keys)
 }
 
-async fn update(
+/// Gives a plan the stages of some services, and takes those of some APIs out of it.
+pub(crate) async fn set_stages<'r>(
     staged: &Staged<'_>,
-    record: &ServiceRecord,
     plan: &UsagePlan,
-    (name, limits): (&str, &PlanLimits),
+    members: impl IntoIterator<Item = &'r ServiceRecord>,
+    leaving: &HashSet<&ApiId>,
 ) -> Result<(), Error> {
-    let mut all = vec![
-        operation("replace", "/name", name),
-        operation("add", "/apiStages", format!("{}:{}", record.api, record.stage)),
-    ];
-    all.extend(plan.api_stages.iter().filter(|it| it.api != record.api).map(removal));
+    let present: HashSet<_> = plan.api_stages.iter().map(|it| (&it.api, &it.stage)).collect();
+    let added = members.into_iter().filter(|it| !present.contains(&(&it.api, &it.stage)));
+    let added = added.map(|it| operation("add", "/apiStages", format!("{}:{}", it.api, it.stage)));
+    let removed = plan.api_stages.iter().filter(|it| leaving.contains(&it.api));
+    let removed =
+        removed.map(|it| operation("remove", "/apiStages", format!("{}:{}", it.api, it.stage)));
+    patch(staged, plan, removed.chain(added).collect()).await
+}
+
+/// Gives a plan its name and its limits.
+pub(crate) async fn set_limits(
+    staged: &Staged<'_>,
+    plan: &UsagePlan,
+    name: &str,
+    limits: &PlanLimits,
+) -> Result<(), Error> {
+    let mut all = vec![operation("replace", "/name", name)];
     match limits.quota {
         Some((limit, period)) => all.extend([
             operation("replace", "/quota/limit", limit),
@@ -138,7 +190,12 @@ async fn update(
         ]),
         None => all.push(json!({"op": "remove", "path": "/throttle"})),
     }
-    patch(staged, plan, all).await?;
+    if plan.name != name
+        || PlanLimits::of(plan).settings() != limits.settings()
+        || plan.quota.is_some_and(|it| it.offset != 0)
+    {
+        patch(staged, plan, all).await?;
+    }
     let key = keys::usage_plan(&plan.id);
     let mut plan = staged.require(&key)?;
     plan.tags = turnpike_control::system_tags::split(&plan.tags).1;
@@ -153,15 +210,19 @@ pub(crate) async fn release(
     record: &ServiceRecord,
     plan: &UsagePlan,
 ) -> Result<bool, Error> {
-    let (own, others): (Vec<_>, Vec<_>) =
-        plan.api_stages.iter().partition(|it| it.api == record.api);
-    patch(staged, plan, own.into_iter().map(removal).collect()).await?;
+    set_stages(staged, plan, [], &HashSet::from([&record.api])).await?;
+    delete_if_unused(staged, &plan.id).await
+}
+
+/// Deletes a plan without stages, keys and usage. Returns whether it has.
+pub(crate) async fn delete_if_unused(staged: &Staged<'_>, id: &UsagePlanId) -> Result<bool, Error> {
+    let plan = &staged.require(&keys::usage_plan(id))?;
     // The commit fails if a key joins meanwhile.
     let joined = keys::usage_plan_joined(&plan.id);
     let last_key = staged.value(&joined)?.flatten();
     staged.write(&joined, &last_key).await?;
-    let is_unused = others.is_empty()
-        && !has_keys(staged, plan)
+    let is_unused = plan.api_stages.is_empty()
+        && !has_keys(staged, id)
         && (last_key.is_none() || !has_usage(staged, plan).await);
     if is_unused {
         staged.call("DELETE", &format!("/usageplans/{}", plan.id), Value::Null).await?;
@@ -176,8 +237,9 @@ pub(crate) async fn retire(staged: &Staged<'_>, plan: &UsagePlan) -> Result<Stri
     Ok(name)
 }
 
-fn has_keys(staged: &Staged<'_>, plan: &UsagePlan) -> bool {
-    staged.control.catalog.read(|documents| documents.count(&keys::usage_plan_keys(&plan.id)) > 0)
+/// Whether a plan has a key.
+pub(crate) fn has_keys(staged: &Staged<'_>, plan: &UsagePlanId) -> bool {
+    staged.control.catalog.read(|documents| documents.has_at_least(&keys::usage_plan_keys(plan), 1))
 }
 
 async fn has_usage(staged: &Staged<'_>, plan: &UsagePlan) -> bool {
@@ -201,10 +263,6 @@ async fn has_usage(staged: &Staged<'_>, plan: &UsagePlan) -> bool {
 
 fn operation(op: &str, path: &str, value: impl ToString) -> Value {
     json!({"op": op, "path": path, "value": value.to_string()})
-}
-
-fn removal(stage: &ApiStage) -> Value {
-    operation("remove", "/apiStages", format!("{}:{}", stage.api, stage.stage))
 }
 
 async fn patch(staged: &Staged<'_>, plan: &UsagePlan, operations: Vec<Value>) -> Result<(), Error> {

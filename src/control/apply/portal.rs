@@ -1,6 +1,8 @@
 //! Shows a service in a portal. A portal holds customers and may show several services, so no
 //! operation deletes it.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use serde_json::{Value, json};
 
 use crate::staged::Staged;
@@ -9,49 +11,58 @@ use turnpike_apigateway::apigatewayv2::add_portal_stage;
 use turnpike_apigateway::sales::sales_error;
 use turnpike_catalog::keys;
 use turnpike_control::wire::{Call, Error};
-use turnpike_model::id::StageName;
+use turnpike_model::id::{StageName, UsagePlanId};
 use turnpike_model::json::{items, text, without_nulls};
 use turnpike_model::portal::new_portal;
 use turnpike_model::portal_site::STAGE_TAG;
 use turnpike_model::service::ServiceRecord;
 use turnpike_sales::{Sales, Terms};
 
+/// The IDs of plans, by their names in a file.
+type PlanIds = BTreeMap<String, UsagePlanId>;
+
 fn sales(staged: &Staged<'_>) -> Sales {
     Sales::new(staged.control.catalog.clone(), staged.control.clock.clone())
 }
 
-/// The portal and the offers in the file's terms.
+/// A portal and its offers of some plans, in a file's terms.
 pub(crate) fn settings(
     staged: &Staged<'_>,
-    record: &ServiceRecord,
+    portal: Option<&str>,
+    plans: &PlanIds,
 ) -> Result<SettingValues, Error> {
-    let found = record.portal.as_ref().map(|id| staged.value(&keys::portal(id))).transpose()?;
+    let found = portal.map(|id| staged.value(&keys::portal(id))).transpose()?;
     let Some(portal) = found.flatten() else { return Ok(SettingValues::new()) };
     let mut all = SettingValues::from([("portal.name".to_owned(), json!(portal.name))]);
+    if plans.is_empty() {
+        return Ok(all);
+    }
     for offer in sales(staged).offers(&portal.id).map_err(sales_error)? {
         let Terms { requires_approval, price, checkout_url } = offer.terms;
         let approval = (requires_approval && checkout_url.is_none()).then_some(true);
         let terms =
             without_nulls(json!({"price": price, "approval": approval, "checkout": checkout_url}));
-        let name = record.plans.iter().find(|(_, id)| **id == offer.plan.id);
+        let name = plans.iter().find(|(_, id)| **id == offer.plan.id);
         all.extend(name.map(|(name, _)| (format!("portal.offers.{name}"), terms)));
     }
     Ok(all)
 }
 
-/// Chooses the portal and sets its offers. Its pages follow when the deployment is live.
+/// Chooses the file's portal, or else the one that is `offering` a shared plan, and sets the service's own
+/// offers. The pages follow when the deployment is live.
 pub(crate) async fn write(
     staged: &Staged<'_>,
     wanted: Option<&Portal>,
+    offering: Option<&str>,
     record: &mut ServiceRecord,
 ) -> Result<(), Error> {
     let id = match wanted {
         Some(wanted) => Some(find_or_create(staged, wanted.name()).await?),
-        None => None,
+        None => offering.map(str::to_owned),
     };
     if let Some(former) = std::mem::replace(&mut record.portal, id.clone()) {
         if id.as_ref() != Some(&former) {
-            set_offers(staged, &former, None, record).await?;
+            set_offers(staged, &former, None, &record.plans).await?;
         }
         if id.as_ref() != Some(&former) || record.former_stage.is_some() {
             record
@@ -62,26 +73,20 @@ pub(crate) async fn write(
     }
     let Some(id) = id else { return Ok(()) };
     record.former_portals.remove(&(id.clone(), record.stage.clone()));
-    if product(staged, &id, record, &record.stage)?.is_none() {
+    if !record.edition.is_empty() && product(staged, &id, record, &record.stage)?.is_none() {
         record.edition.clear();
     }
-    set_offers(staged, &id, wanted, record).await
+    set_offers(staged, &id, wanted, &record.plans).await
 }
 
-async fn find_or_create(staged: &Staged<'_>, name: &str) -> Result<String, Error> {
+/// The ID of the portal with a name.
+pub(crate) async fn find_or_create(staged: &Staged<'_>, name: &str) -> Result<String, Error> {
     let mut portals = staged.control.catalog.values(&keys::portals())?;
     portals.retain(|it| it.name == name || it.id == name);
     match &portals[..] {
         [] => {
             // Two applies must not both create it.
-            staged
-                .edit(
-                    staged
-                        .control
-                        .catalog
-                        .read(|it| turnpike_catalog::Edit::new().unchanged(it, &keys::portals())),
-                )
-                .await?;
+            staged.rely_on_all(&keys::portals()).await?;
             Ok(text(&staged.call("POST", "/v2/portals", new_portal(name)).await?["portalId"])
                 .to_owned())
         }
@@ -90,27 +95,21 @@ async fn find_or_create(staged: &Staged<'_>, name: &str) -> Result<String, Error
     }
 }
 
-async fn set_offers(
+/// Offers some plans on the `wanted` terms, or withdraws their offers.
+pub(crate) async fn set_offers(
     staged: &Staged<'_>,
     portal: &str,
     wanted: Option<&Portal>,
-    record: &ServiceRecord,
+    plans: &PlanIds,
 ) -> Result<(), Error> {
-    if staged.get(&keys::portal(portal))?.is_none() {
+    if plans.is_empty() || staged.get(&keys::portal(portal))?.is_none() {
         return Ok(());
     }
     let sales = sales(staged);
     let offers = sales.offers(portal).map_err(sales_error)?;
-    for (name, id) in &record.plans {
+    for (name, id) in plans {
         let offer = wanted.into_iter().flat_map(Portal::offers).find(|it| it.0 == name);
-        let terms = offer.map(|(_, offer)| {
-            let (price, checkout, requires_approval) = offer.terms();
-            Terms {
-                requires_approval,
-                price: price.map(Into::into),
-                checkout_url: checkout.map(Into::into),
-            }
-        });
+        let terms = offer.map(|it| it.1.terms());
         let changed = match terms {
             terms
                 if terms.as_ref()
@@ -141,10 +140,11 @@ fn product(
     stage: &StageName,
 ) -> Result<Option<String>, Error> {
     let mark = format!("{}/{stage}", record.api);
-    for id in staged.value(&keys::portal(portal))?.into_iter().flat_map(|it| it.products) {
-        if staged
-            .value(&keys::portal_product(&id))?
-            .is_some_and(|it| it.tags.get(STAGE_TAG) == Some(&mark))
+    let Some(portal) = staged.value(&keys::portal(portal))? else { return Ok(None) };
+    for id in portal.products {
+        let found = staged.control.catalog.read(|it| it.pick(&keys::portal_product(&id)));
+        if let Some(found) = found.filter(|it| it.mentions(&mark))
+            && found.read()?.tags.get(STAGE_TAG) == Some(&mark)
         {
             return Ok(Some(id));
         }
@@ -152,10 +152,11 @@ fn product(
     Ok(None)
 }
 
-/// Takes the service out of the portals that it has left.
+/// Takes the service out of the portals that it has left, and adds them to those that have `changed`.
 pub(crate) async fn leave_former(
     staged: &Staged<'_>,
     record: &mut ServiceRecord,
+    changed: &mut BTreeSet<String>,
 ) -> Result<(), Error> {
     for (portal, stage) in std::mem::take(&mut record.former_portals) {
         let Some(product) = product(staged, &portal, record, &stage)? else { continue };
@@ -165,51 +166,40 @@ pub(crate) async fn leave_former(
         others.retain(|arn| text(arn).rsplit('/').next() != Some(&product));
         staged.call("PATCH", &path, json!({"includedPortalProductArns": others})).await?;
         staged.call("DELETE", &format!("/v2/portalproducts/{product}"), Value::Null).await?;
-        // The service's own portal is published once, with the new stage.
-        if found["publishStatus"] != "DISABLED" && record.portal.as_ref() != Some(&portal) {
-            publish(staged, &portal).await?;
+        changed.extend((found["publishStatus"] != "DISABLED").then_some(portal));
+    }
+    Ok(())
+}
+
+/// Gives the portal pages for the stage's deployment, and adds it to those that have `changed`.
+pub(crate) async fn show(
+    staged: &Staged<'_>,
+    portal: &str,
+    record: &ServiceRecord,
+    changed: &mut BTreeSet<String>,
+) -> Result<(), Error> {
+    let before = staged.require(&keys::portal(portal))?;
+    let stage = (record.api.clone(), record.stage.clone());
+    add_portal_stage(&staged.control, &Call::default(), portal, stage).await?;
+    // Only its operator reopens a portal that was disabled.
+    changed.extend((before.is_published || before.products.is_empty()).then(|| portal.to_owned()));
+    Ok(())
+}
+
+/// Publishes the portals that have changed.
+pub(crate) async fn publish(staged: &Staged<'_>, changed: BTreeSet<String>) -> Result<(), Error> {
+    for portal in changed {
+        staged.call("POST", &format!("/v2/portals/{portal}/publish"), json!({})).await?;
+        let found = staged.call("GET", &format!("/v2/portals/{portal}"), Value::Null).await?;
+        if found["publishStatus"] != "PUBLISHED" {
+            return Err(Error::bad_request(text(&found["statusException"]["message"])));
         }
     }
     Ok(())
 }
 
-/// Gives the portal pages for the stage's deployment, and publishes it.
-pub(crate) async fn show(
-    staged: &Staged<'_>,
-    portal: &str,
-    record: &ServiceRecord,
-) -> Result<(), Error> {
-    let before = staged.require(&keys::portal(portal))?;
-    add_portal_stage(
-        &staged.control,
-        &Call::default(),
-        portal,
-        (record.api.clone(), record.stage.clone()),
-    )
-    .await?;
-    // Only its operator reopens a portal that was disabled.
-    if before.is_published || before.products.is_empty() {
-        publish(staged, portal).await
-    } else {
-        Ok(())
-    }
-}
-
-async fn publish(staged: &Staged<'_>, portal: &str) -> Result<(), Error> {
-    staged.call("POST", &format!("/v2/portals/{portal}/publish"), json!({})).await?;
-    let found = staged.call("GET", &format!("/v2/portals/{portal}"), Value::Null).await?;
-    match found["publishStatus"] == "PUBLISHED" {
-        true => Ok(()),
-        false => Err(Error::bad_request(text(&found["statusException"]["message"]))),
-    }
-}
-
-/// The URL of the service's portal, if it is published.
-pub(crate) async fn url(staged: &Staged<'_>, record: &ServiceRecord) -> Option<String> {
-    let found = staged
-        .call("GET", &format!("/v2/portals/{}", record.portal.as_ref()?), Value::Null)
-        .await
-        .ok()?;
-    Some(text(&found["portalUrl"]).to_owned())
-        .filter(|_| !record.edition.is_empty() && found["publishStatus"] != "DISABLED")
+/// The URL of a portal, if it is published.
+pub(crate) async fn url(staged: &Staged<'_>, portal: &str) -> Option<String> {
+    let found = staged.call("GET", &format!("/v2/portals/{portal}"), Value::Null).await.ok()?;
+    Some(text(&found["portalUrl"]).to_owned()).filter(|_| found["publishStatus"] != "DISABLED")
 }

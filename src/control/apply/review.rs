@@ -1,44 +1,49 @@
-//! Makes a file's changes on a fork, and describes them.
+//! Makes the changes of a service's file on a fork, and describes them.
+
+use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
 use crate::completion::{self, owned_keys};
 use crate::deployment::{self, Deployer};
-use crate::found::{Found, plans_of};
+use crate::found::Found;
 use crate::messages::{ApplyRequest, Review};
-use crate::staged::{Staged, call_json};
-use crate::{credentials, domain, plans, portal};
+use crate::shared::{self, SharedPlans};
+use crate::staged::{Staged, base_name};
+use crate::{addresses, credentials, plans, portal, recent};
 use turnpike_api_file::{
     DEFAULT_PLAN, LOG_FORMAT, ServiceChange, SettingDifference, SettingValues, Timing, WantedApi,
-    digest, log_format_with_units,
+    log_format_with_units,
 };
 use turnpike_catalog::keys;
 use turnpike_control::wire::Error;
 use turnpike_model::access::refusal;
-use turnpike_model::http::{Api, FileOwner, Stage};
-use turnpike_model::json::{items, text};
+use turnpike_model::http::{FileOwner, Stage};
 use turnpike_model::rest::{STICKY_TAG, Strings};
 use turnpike_model::service::ServiceRecord;
 
-/// The period in which requests count as recent, in seconds.
-const RECENT: i64 = 24 * 3600;
-/// The period of the metrics that are added up, in seconds.
-const PERIOD: i64 = 3600;
-/// Maximum number of routes whose requests are counted.
-const MAX_COUNTED: usize = 500;
-
-/// One attempt to apply a file.
+/// One attempt to apply a service's file. The hosts and the shared plans follow after all services.
 pub(crate) struct Attempt<'a> {
     pub(crate) staged: &'a Staged<'a>,
     pub(crate) wanted: &'a WantedApi,
     pub(crate) request: &'a ApplyRequest,
+    pub(crate) shared: &'a SharedPlans,
     /// Who applies the file.
     pub(crate) by: &'a str,
 }
 
+/// A service whose own changes are on the fork.
+pub(crate) struct Attempted {
+    pub(crate) review: Review,
+    pub(crate) before: ServiceRecord,
+    pub(crate) record: ServiceRecord,
+    /// The documents that the service has owned before.
+    owned: BTreeSet<String>,
+}
+
 impl Attempt<'_> {
     /// `found` is the API with the service's name, if there is one.
-    pub(crate) async fn run(&self, found: Option<Found>) -> Result<Review, Error> {
+    pub(crate) async fn run(&self, found: Option<Found>) -> Result<Attempted, Error> {
         let Self { staged, wanted, request, .. } = *self;
         let (file, is_new) = (&wanted.file, found.is_none());
         let mut found = match found {
@@ -46,52 +51,65 @@ impl Attempt<'_> {
             None => deployment::create(staged, &file.name(), file.stage()).await?,
         };
         let mut review = Review {
+            name: file.name(),
+            file: wanted.file_name.clone(),
             api: (!is_new).then(|| found.api.id.to_string()),
             is_open: wanted.is_open(),
+            warnings: wanted.warnings.clone(),
+            only_adds: is_new,
             ..Review::default()
         };
         if found.takeover.is_some() {
             self.prepare_takeover(&mut found)?;
         }
-        let before = if is_new {
-            SettingValues::new()
-        } else {
-            settings(staged, &found.record, &found.stage)?
-        };
+        let mut before = SettingValues::new();
+        if !is_new {
+            before = settings(staged, &found.record, &found.stage)?;
+        }
         let (mut record, owned) = (found.record.clone(), owned_keys(staged, &found.record)?);
         let mut omissions = self.write_deployment(&found, &mut record, &mut review).await?;
-        // Until the promotion opens the routes, their callers need the keys of the last plans.
-        let with_keys = match review.is_gradual && wanted.plans.is_empty() {
-            true => String::new(),
-            false => plans::write(staged, wanted, &mut record).await?.join(", "),
-        };
-        let certificate = domain::write(staged, (file, request), &mut record).await?;
-        domain::follow_stage(staged, &record).await?;
-        portal::write(staged, file.portal(), &mut record).await?;
+        let with_keys = self.write_plans(&mut record, review.is_gradual).await?;
+        let clients = addresses::clients(staged, wanted, &record)?;
+        addresses::leave(staged, &mut record, file.addresses().cloned().collect()).await?;
+        addresses::follow_stage(staged, &record).await?;
+        let offering = self.shared.portal_of(&record).filter(|_| !file.is_off(&["portal"]));
+        portal::write(staged, file.portal(), offering, &mut record).await?;
+        review.refuse(shared::change_owner(&mut record.owner, request));
+        record.environments.insert(request.environment.clone().unwrap_or_default());
+        record.base_name.clone_from(&file.base_name);
         let stage = staged.require(&keys::api_stage(&record.api, &record.stage))?;
-        let changed = SettingDifference::between(&before, &settings(staged, &record, &stage)?);
-        omissions.extend(self.add_differences(changed, &found.record, &mut review));
-        review.differences.extend(certificate);
-        let is_stale = record.portal.is_some()
-            && record.edition != record.edition_for(stage.deployment.as_ref());
-        if is_stale && review.differences.is_empty() && stage.canary.is_none() {
+        let mut changed = SettingDifference::between(&before, &settings(staged, &record, &stage)?);
+        changed.extend(clients);
+        omissions.extend(self.add_differences(changed, (&found.record, &record), &mut review));
+        if is_stale(&record, &stage) && review.differences.is_empty() && stage.canary.is_none() {
             let [before, after] =
                 ["pages of an earlier deployment", "current pages"].map(|it| Some(it.to_owned()));
             review.differences.push(SettingDifference::new("portal", before, after));
         }
         review.differences.sort_by_key(|it| !it.opens_access);
-        review.token = digest(&json!([review.api, found.stage.deployment, review.differences]), 16);
-        review.refusal = review.refusal.take().or_else(|| self.refusal(&omissions, &with_keys));
+        review.refuse(self.refusal(&omissions, &with_keys));
         self.add_notes(&record, &mut review)?;
-        count_requests(staged, &found.record, &mut review.differences).await;
-        // `turnpike migrate` copies no locks, because they would reject its next run.
-        let is_locked =
-            |key: &String| staged.control.catalog.read(|it| it.exists(&keys::file_owner(key)));
-        review.has_writes = !review.differences.is_empty() || !owned.iter().all(is_locked);
-        if review.has_writes {
-            self.lock(record, owned).await?;
+        recent::count_requests(staged, &found.record, &mut review.differences).await;
+        Ok(Attempted { review, before: found.record, record, owned })
+    }
+
+    /// Returns the names of the plans with keys that the service loses.
+    async fn write_plans(
+        &self,
+        record: &mut ServiceRecord,
+        is_gradual: bool,
+    ) -> Result<String, Error> {
+        let Self { staged, wanted, .. } = *self;
+        // Until the promotion opens the routes, their callers need the keys of the last plans.
+        if is_gradual && !wanted.has_plans() {
+            return Ok(String::new());
         }
-        Ok(review)
+        let mut with_keys = plans::write(staged, wanted, record).await?;
+        let named = self.shared.named_by(wanted)?;
+        let left = record.shared_plans.iter().filter(|(name, id)| named.get(*name) != Some(id));
+        with_keys.extend(left.filter(|it| plans::has_keys(staged, it.1)).map(|it| it.0.clone()));
+        record.shared_plans = named;
+        Ok(with_keys.join(", "))
     }
 
     fn prepare_takeover(&self, found: &mut Found) -> Result<(), Error> {
@@ -136,7 +154,7 @@ impl Attempt<'_> {
         record: &mut ServiceRecord,
         review: &mut Review,
     ) -> Result<Vec<String>, Error> {
-        let Self { staged, wanted, request, by } = *self;
+        let Self { staged, wanted, by, .. } = *self;
         let losses = Vec::from_iter(found.takeover.iter().flat_map(|it| &it.losses));
         // A service that lacks some of the API's settings cannot stand for it in a rollout.
         let rolls_out = wanted.stage.rollout.is_some() && losses.is_empty();
@@ -147,10 +165,8 @@ impl Attempt<'_> {
         review.refusal = refusal.or((is_renamed && review.is_gradual).then(|| {
             "a new stage has no rollout; change the stage and the routes or backends in separate applies".to_owned()
         }));
-        let (secrets, mut deployer) = (
-            credentials::read(staged, found)?,
-            Deployer::new(staged, wanted, found, (by, &request.file_name))?,
-        );
+        let (secrets, mut deployer) =
+            (credentials::read(staged, found)?, Deployer::new(staged, wanted, found, by)?);
         if let Some(takeover) = &found.takeover {
             deployment::clear(staged, &record.api, takeover).await?;
             let source = if takeover.stack.is_some() { "a stack" } else { "AWS's calls" };
@@ -183,37 +199,52 @@ impl Attempt<'_> {
         }
         deployer.finish(record).await?;
         differences.extend(ended);
-        differences.extend(
-            credentials::write(staged, (wanted, &request.secrets.credentials), record, &secrets)
-                .await?,
-        );
+        differences.extend(credentials::write(staged, wanted, record, &secrets).await?);
         review.differences = differences;
         Ok(omissions)
     }
 
-    /// Adds the changes outside the deployment, and returns the limits that plans lose by omission.
+    /// Adds the changes outside the deployment, and returns the protections that are lost by omission.
     fn add_differences(
         &self,
         changed: Vec<SettingDifference>,
-        before: &ServiceRecord,
+        (before, after): (&ServiceRecord, &ServiceRecord),
         review: &mut Review,
     ) -> Vec<String> {
+        let file = &self.wanted.file;
         let mut omissions = Vec::new();
         for mut it in changed {
             match it.setting.split('.').collect::<Vec<_>>()[..] {
-                // The plan's keys work again.
-                ["plans", name] => it.opens_access = it.before.is_none() && before.plans.contains_key(name),
-                ["plans", name, _] if !self.wanted.plans.contains_key(name) => {}
-                ["plans", name, limit @ ("quota" | "rate")] if it.after.is_none() => {
-                    it.opens_access = true;
-                    let is_omitted = !self.wanted.file.is_off(&["plans", name, limit]);
-                    omissions.extend(is_omitted.then(|| format!("remove the {limit} of the plan {name}")));
+                // The plan may have keys already.
+                ["plans", name] => {
+                    it.opens_access = after.shared_plans.contains_key(name)
+                        || it.before.is_none() && before.plans.contains_key(name)
                 }
-                ["plans", name, "counts"] if before.plans.contains_key(name) => review.notes.push(format!(
-                    "the plan {name} will count another quantity, and its earlier usage is not converted; to \
-                     keep both apart, add a new plan instead"
-                )),
-                ["portal", "name"] => (it.setting, it.applies) = ("portal".to_owned(), Timing::AfterDeployment),
+                ["plans", name, _] if !self.wanted.plans.contains_key(name) => {}
+                ["plans", name, _] => {
+                    let has_existed = before.plans.contains_key(name);
+                    omissions.extend(plans::weigh(&mut it, file, has_existed, &mut review.notes));
+                }
+                ["domain", "clients"] if it.before.is_some() => {
+                    it.opens_access = true;
+                    let is_stated = self.wanted.hosts().any(|it| it.needs_clients.is_some())
+                        || file.is_off(&["domain"]);
+                    omissions.extend(
+                        (!is_stated)
+                            .then(|| "stop requiring the certificates of clients".to_owned()),
+                    );
+                }
+                ["domain-only"] if it.after.is_none() => {
+                    it.opens_access = true;
+                    let is_stated = ["domain", "domain-only"].iter().any(|it| file.is_off(&[it]))
+                        || self.wanted.hosts().any(|it| it.needs_clients.is_some());
+                    omissions.extend(
+                        (!is_stated).then(|| "serve the API outside its domain names".to_owned()),
+                    );
+                }
+                ["portal", "name"] => {
+                    (it.setting, it.applies) = ("portal".to_owned(), Timing::AfterDeployment)
+                }
                 _ => {}
             }
             review.differences.push(it);
@@ -244,7 +275,9 @@ impl Attempt<'_> {
         {
             review.notes.extend(self.wanted.repairs.iter().map(|it| format!("openapi: {it}")));
         }
-        if self.wanted.plans.is_empty() && !plans::current(self.staged, record)?.is_empty() {
+        let keeps_plans =
+            !record.shared_plans.is_empty() || !plans::current(self.staged, record)?.is_empty();
+        if keeps_plans && !self.wanted.has_plans() {
             review.notes.push("the plans stay until the routes are open; apply again after the rollout to remove them".into());
         }
         let portal =
@@ -254,35 +287,42 @@ impl Attempt<'_> {
                 .notes
                 .push("the portal is disabled; to show it, run `turnpike portal publish`".into());
         }
-        let further = plans_of(self.staged, &record.api)?.into_values();
-        review.notes.extend(
-            further.filter(|it| !record.plans.values().any(|own| *own == it.id)).map(|it| {
-                format!(
-                    "the keys of the usage plan {} may also call the API; an apply leaves it alone",
-                    it.name
-                )
-            }),
-        );
+        for id in self.staged.control.catalog.values(&keys::plans_of_api(&record.api))? {
+            let is_shared = self
+                .staged
+                .control
+                .catalog
+                .read(|it| it.exists(&keys::file_owner(keys::usage_plan(&id).as_str())));
+            if !is_shared
+                && !record.plans.values().chain(record.shared_plans.values()).any(|own| *own == id)
+            {
+                review.notes.extend(self.staged.value(&keys::usage_plan(&id))?.map(|it| {
+                    format!("the keys of the usage plan {} may also call the API; an apply leaves it alone", it.name)
+                }));
+            }
+        }
         Ok(())
     }
+}
 
+impl Attempted {
     /// Stores the record, and names the file in all that the service owns.
-    async fn lock(
-        &self,
-        mut record: ServiceRecord,
-        owned: std::collections::BTreeSet<String>,
-    ) -> Result<(), Error> {
-        let (staged, file, key) =
-            (self.staged, self.request.file_name.clone(), keys::api(&record.api));
-        staged.write(&key, &Api { file: Some(file.clone()), ..staged.require(&key)? }).await?;
-        record.base_name.clone_from(&self.wanted.file.base_name);
-        let has_steps = record.portal.is_some()
-            || record.domain.is_some()
+    pub(crate) async fn lock(&self, staged: &Staged<'_>) -> Result<(), Error> {
+        let Self { review, record, owned, .. } = self;
+        let stage = staged.require(&keys::api_stage(&record.api, &record.stage))?;
+        let has_steps = is_stale(record, &stage)
+            || record.portal.is_some() && stage.canary.is_some()
             || record.former_stage.is_some()
             || !record.former_portals.is_empty();
-        let owner = FileOwner { service: self.wanted.file.name(), file };
-        completion::store(staged, owner, &record, owned, has_steps.then(Strings::new)).await
+        let owner =
+            FileOwner { service: review.name.clone(), file: base_name(&review.file).to_owned() };
+        completion::store(staged, owner, record, owned, has_steps.then(Strings::new)).await
     }
+}
+
+/// Whether a portal's pages show another deployment or other addresses.
+fn is_stale(record: &ServiceRecord, stage: &Stage) -> bool {
+    record.portal.is_some() && record.edition != record.edition_for(stage.deployment.as_ref())
 }
 
 /// The settings of a service that are no part of its deployment, in the file's terms.
@@ -314,52 +354,19 @@ pub(crate) fn settings(
         ("stage", Some(json!(stage.name))),
         ("logs", logs),
         ("rollout", stage.rollout_plan().map(|_| rollout)),
-        ("domain", record.domain.as_ref().map(|it| json!(it.name))),
+        (
+            "domain",
+            addresses::written(record.addresses.iter().map(|it| json!(it.to_string())).collect()),
+        ),
+        (
+            "domain-only",
+            stage.service.iter().any(|it| !it.only_hosts.is_empty()).then(|| json!("on")),
+        ),
+        ("owner", record.owner.as_ref().map(|it| json!(it))),
     ];
     let all = all.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?)));
     Ok(all
         .chain(plans::settings(staged, record)?)
-        .chain(portal::settings(staged, record)?)
+        .chain(portal::settings(staged, record.portal.as_deref(), &record.plans)?)
         .collect())
-}
-
-/// Adds the recent requests of the routes whose callers may be rejected.
-async fn count_requests(
-    staged: &Staged<'_>,
-    record: &ServiceRecord,
-    differences: &mut [SettingDifference],
-) {
-    let mut routes: Vec<_> = differences.iter().flat_map(|it| it.rejects.clone()).collect();
-    routes.sort();
-    routes.dedup();
-    if routes.is_empty() || routes.len() > MAX_COUNTED {
-        return;
-    }
-    let query = |(index, route): (usize, &String)| {
-        let dimensions =
-            [("ApiId", record.api.as_str()), ("Stage", record.stage.as_str()), ("Route", route)];
-        let dimensions = dimensions.map(|(name, value)| json!({"Name": name, "Value": value}));
-        let metric =
-            json!({"Namespace": "AWS/ApiGateway", "MetricName": "Count", "Dimensions": dimensions});
-        json!({"Id": format!("r{index}"), "MetricStat": {"Metric": metric, "Period": PERIOD, "Stat": "Sum"}})
-    };
-    let end = (staged.real.clock.seconds() / PERIOD + 1) * PERIOD;
-    let queries: Value = routes.iter().enumerate().map(query).collect();
-    let input =
-        json!({"MetricDataQueries": queries, "StartTime": end - PERIOD - RECENT, "EndTime": end});
-    let Ok(found) =
-        call_json(&staged.control, "GraniteServiceVersion20100801.GetMetricData", input).await
-    else {
-        return;
-    };
-    let count = |route: &String| {
-        let id = format!("r{}", routes.binary_search(route).ok()?);
-        let result = items(&found["MetricDataResults"]).iter().find(|it| text(&it["Id"]) == id)?;
-        let sum: f64 = items(&result["Values"]).iter().filter_map(Value::as_f64).sum();
-        // While a node is down, a count of zero would be a guess.
-        (result["StatusCode"] == "Complete").then_some(sum as u64)
-    };
-    for difference in differences.iter_mut().filter(|it| !it.rejects.is_empty()) {
-        difference.recent_requests = difference.rejects.iter().map(count).sum();
-    }
 }

@@ -4,7 +4,7 @@ use std::rc::Rc;
 
 use serde_json::Value;
 
-use turnpike_catalog::{Document, Edit, Key, Stored, Witness};
+use turnpike_catalog::{Document, Edit, Key, Prefix, Stored, Witness};
 use turnpike_control::Control;
 use turnpike_control::wire::{Call, Error};
 use turnpike_model::arn;
@@ -63,6 +63,19 @@ impl<'a> Staged<'a> {
         }
     }
 
+    /// Removes a document if it exists.
+    pub(crate) async fn remove<T>(&self, key: &Key<T>) -> Result<(), Error> {
+        match self.control.catalog.read(|it| it.exists(key)) {
+            true => self.edit(Edit::new().discard(key)).await,
+            false => Ok(()),
+        }
+    }
+
+    /// Makes the final commit fail if a document below a prefix changes meanwhile.
+    pub(crate) async fn rely_on_all<T>(&self, prefix: &Prefix<T>) -> Result<(), Error> {
+        self.edit(self.control.catalog.read(|it| Edit::new().unchanged(it, prefix))).await
+    }
+
     /// Calls one of API Gateway's operations. The caller has been authorized for the whole service.
     pub(crate) async fn call(&self, method: &str, path: &str, body: Value) -> Result<Value, Error> {
         let body = if body.is_null() { String::new() } else { body.to_string() };
@@ -82,9 +95,10 @@ impl<'a> Staged<'a> {
     }
 
     /// Commits all changes, and waits until every live node serves them.
-    pub(crate) async fn commit(self) -> Result<(), Error> {
+    pub(crate) async fn commit(&self) -> Result<(), Error> {
         if let Some(edit) = self.control.catalog.take_staged() {
-            self.real.settle(Box::pin(self.real.catalog.commit(edit)).await?).await;
+            let committed = self.real.catalog.commit_in_parts(edit, self.real.clock.seconds());
+            self.real.settle(Box::pin(committed).await?).await;
         }
         Ok(())
     }
@@ -111,4 +125,9 @@ pub(crate) async fn call_json(
 async fn as_root(control: &Control, call: Call) -> Result<Value, Error> {
     let response = control.serve_for(&call, control.iam.root(), Rc::new(NoWitness)).await?;
     Ok(serde_json::from_slice(&response.body).unwrap_or_default())
+}
+
+/// The name of a file without its folders, which differ between those who apply it.
+pub(crate) fn base_name(path: &str) -> &str {
+    path.rsplit('/').next().unwrap_or(path)
 }

@@ -38,7 +38,17 @@ const KINDS: &[(&[&str], Fate)] = &[
     (&["acls/resources", "acls/stages", "balancers/groups", "balancers/loadbalancers"], Handled),
     (&["clientcertificates", "domainaccess", "domainnames", "vpclinks", "vpclinksv2"], Handled),
     (&["portalproducts", "portals", "services"], Handled),
-    (&["fileowners", "servicecredentials", "servicework"], PartOf("services")),
+    (
+        &[
+            "earlywrites",
+            "fileowners",
+            "servicecredentials",
+            "servicehosts",
+            "serviceplans",
+            "servicework",
+        ],
+        PartOf("services"),
+    ),
     (&["apikeylinks", "portaldomains", "portalsites", "sales"], PartOf("portals")),
     (&["apikeyformervalues", "apikeyvalues"], PartOf("apikeys")),
     (&["balancertags"], PartOf("balancers/groups")),

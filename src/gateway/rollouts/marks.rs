@@ -72,6 +72,9 @@ fn of_route(opening: &RouteOpening) -> Vec<String> {
         RouteOpening::Authorization(_) | RouteOpening::Authorizer(_) => &AUTHORIZATION,
         RouteOpening::Scopes => &["authorizationScopes"],
         RouteOpening::Input(_) => &["integration.requestParameters"],
+        RouteOpening::Allow => &["allow"],
+        RouteOpening::PerAddress => &["per_address"],
+        RouteOpening::Rejection => &["action"],
         RouteOpening::Bypass | RouteOpening::Rate(_) => &[],
     })
 }

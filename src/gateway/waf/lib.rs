@@ -37,7 +37,7 @@ pub use check::{Report, address_rate_rule, check, describe};
 pub use definition::Invalid;
 pub use geo::{Geo, GeoStatus};
 pub use managed::{ManagedUse, managed_uses};
-pub use rates::{RateKey, RateReport, RateRule, Rates};
+pub use rates::{RateKey, RateReport, RateRule, Rates, Window};
 pub use request::{MAX_OVERRIDES, Request};
 pub use rule::{Rule, Unenforced, Visibility};
 pub use samples::{Sample, Samples};

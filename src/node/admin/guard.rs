@@ -16,7 +16,7 @@ use crate::feeds::Messages;
 use crate::shared::Shared;
 use turnpike_catalog::Catalog;
 use turnpike_control::access::Need;
-use turnpike_control::bodies::Expected;
+use turnpike_control::bodies::{Expected, Format};
 use turnpike_control::wire::{Answer, Call, Error};
 use turnpike_control::{Audited, Control, Warnings, listener, request_id};
 use turnpike_iam::Caller;
@@ -36,6 +36,8 @@ pub(super) enum Permission {
     Audited(&'static str),
     /// An action of an AWS service on the resource `*` instead. Not recorded in the audit trail.
     Service(&'static str),
+    /// On each service or plan of the files in the body instead, which the handler checks.
+    ForEach { action: &'static str, is_audited: bool },
     /// None: the handler, or each operation that it calls, authorizes the caller.
     Delegated,
     /// Like `Delegated`, by this node's copy of the policies.
@@ -50,16 +52,34 @@ impl Permission {
 
     pub(super) fn action(self) -> Option<&'static str> {
         match self {
-            Self::Status(action) | Self::Read(action) | Self::Audited(action) => Some(action),
+            Self::Status(action)
+            | Self::Read(action)
+            | Self::Audited(action)
+            | Self::ForEach { action, .. } => Some(action),
             Self::Service(_) | Self::Delegated | Self::DelegatedStatus => None,
         }
     }
 
     fn check(self, control: &Control, caller: &Caller, call: &Call) -> Result<(), Error> {
-        if let Self::Service(action) = self {
-            return Need::new(action, "*").check(caller);
+        match self {
+            Self::Service(action) => Need::new(action, "*").check(caller),
+            Self::ForEach { .. } => Ok(()),
+            _ => self
+                .action()
+                .map_or(Ok(()), |it| control.authorize_own(caller, it, &resource(call))),
         }
-        self.action().map_or(Ok(()), |it| control.authorize_own(caller, it, &resource(call)))
+    }
+
+    fn body(self) -> Expected {
+        match self {
+            Self::ForEach { .. } => Expected::new(Format::Json, turnpike_apply::MAX_REQUEST),
+            _ => Expected::JSON,
+        }
+    }
+
+    fn audited_action(self) -> Option<&'static str> {
+        self.action()
+            .filter(|_| matches!(self, Self::Audited(_) | Self::ForEach { is_audited: true, .. }))
     }
 }
 
@@ -136,7 +156,7 @@ pub(super) async fn serve(
     let mut received = control.admit(&call);
     if received.is_ok() && !has_body && !is_upload {
         let authorize = |caller| permission.check(control, &caller, &call);
-        let body = control.read_body(&call, &mut payload, Expected::JSON, &authorize).await;
+        let body = control.read_body(&call, &mut payload, permission.body(), &authorize).await;
         received = body.map(|body| call.body = body);
     }
     let call = Rc::new(call);
@@ -164,15 +184,8 @@ pub(super) async fn serve(
             Handler::Upload(receive) => receive(&context, payload, hash).await.map(finish),
         }
     };
-    let audited = match permission {
-        _ if fork.is_some() && call.method != "GET" => None,
-        Permission::Audited(action) => Some(Audited::own(action, &call.method, resource(&call))),
-        Permission::Status(_)
-        | Permission::Read(_)
-        | Permission::Service(_)
-        | Permission::Delegated
-        | Permission::DelegatedStatus => None,
-    };
+    let audited = permission.audited_action().filter(|_| fork.is_none() || call.method == "GET");
+    let audited = audited.map(|action| Audited::own(action, &call.method, resource(&call)));
     let response = control.audited((&call, id), audited, work).await;
     response.unwrap_or_else(|error| listener::respond(error.answer().of_request(id)))
 }

@@ -7,7 +7,9 @@ use serde_json::json;
 
 use super::guard::Context;
 use super::guard::Handler::{self, Buffered, Download, Feed, Live, Upload};
-use super::guard::Permission::{self, Audited, Delegated, DelegatedStatus, Read, Service, Status};
+use super::guard::Permission::{
+    self, Audited, Delegated, DelegatedStatus, ForEach, Read, Service, Status,
+};
 use super::{
     api_summary, deployments, layers, logs, members, rehearsal, rollouts, templates, traces,
 };
@@ -200,13 +202,13 @@ pub(super) const ROUTES: &[Route] = &[
     })),
 
     Signed(Get, "/_turnpike/services/{name}", Read("GetService"),
-        Buffered(|it| Box::pin(service(it).show()))),
-    Signed(Post, "/_turnpike/services/{name}", Read("DiffService"),
+        Buffered(|it| Box::pin(service(it).show(it.name("name"))))),
+    Signed(Post, "/_turnpike/services", ForEach { action: "DiffService", is_audited: false },
         Buffered(|it| Box::pin(service(it).diff()))),
-    Signed(Put, "/_turnpike/services/{name}", Audited("ApplyService"),
+    Signed(Put, "/_turnpike/services", ForEach { action: "ApplyService", is_audited: true },
         Buffered(|it| Box::pin(service(it).apply()))),
     Signed(Delete, "/_turnpike/services/{name}", Audited("DeleteService"),
-        Buffered(|it| Box::pin(service(it).delete()))),
+        Buffered(|it| Box::pin(service(it).delete(it.name("name"))))),
 
     Signed(Get, "/_turnpike/rollouts", DEPLOYMENTS,
         Buffered(|it| Box::pin(deployments::recent_rollouts(it)))),
@@ -305,15 +307,8 @@ async fn quotas(context: &Context) -> Result<Answer, Error> {
     Ok(Answer::json(200, json!({"plans": context.shared.plans.observe().await})))
 }
 
-fn service(context: &Context) -> ServiceCall<'_> {
-    let (Context { shared, call, caller, .. }, name) = (context, context.name("name"));
-    ServiceCall {
-        control: &shared.control,
-        call,
-        caller,
-        name,
-        serves_tls: shared.tls_gateway.is_some(),
-    }
+fn service(Context { shared, call, caller, .. }: &Context) -> ServiceCall<'_> {
+    ServiceCall { control: &shared.control, call, caller, serves_tls: shared.tls_gateway.is_some() }
 }
 
 fn seller(context: &Context) -> SellerCall<'_> {

@@ -11,6 +11,7 @@ const OF_OPERATION: &[&str] = &[
     "audit/",
     "claims/",
     "connections/",
+    "earlywrites/",
     "encryption/",
     "eventprogress/",
     "identity/root",

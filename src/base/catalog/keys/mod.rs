@@ -93,6 +93,9 @@
 //! | `apis/{api}/mappings/{name}:{base path}` | a copy of the domain name's mapping, indexed by the API |
 //! | `services/{name}` | the resources of a service; its deployments take the place of its API's snapshots |
 //! | `servicecredentials/{api}` | the credentials of its backends, sealed |
+//! | `servicehosts/{name}` | the certificates of a domain name that belongs to services |
+//! | `serviceplans/{name}` | a usage plan that services share |
+//! | `earlywrites/{id}` | the deployments that an apply has written ahead of its commit |
 //! | `servicework/{name}` | marks a service whose apply the leader still has to complete |
 //! | `fileowners/{key}` | the service to which a usage plan, domain name, mapping or certificate belongs |
 //! | `rollouts/{api}/{stage}` | the rollouts of a stage, for APIs of both versions |

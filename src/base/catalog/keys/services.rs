@@ -1,16 +1,31 @@
 //! Keys of services. Their deployments are below their APIs.
 
 use super::{Key, Prefix, Sealed, keys};
+use crate::document::EarlyWrites;
 use turnpike_model::http::FileOwner;
 use turnpike_model::id::{ApiId, DeploymentId};
 use turnpike_model::rest::Strings;
-use turnpike_model::service::{DeployedApi, ServiceDeployment, ServiceRecord};
+use turnpike_model::service::{
+    DeployedApi, ServiceDeployment, ServiceHost, ServiceRecord, SharedPlan,
+};
 
 keys! {
     /// All services.
     services() -> Prefix<ServiceRecord> = "services/";
     /// A service.
     service(name: &str) -> Key<ServiceRecord> = "services/{name}";
+    /// The domain names that belong to services.
+    service_hosts() -> Prefix<ServiceHost> = "servicehosts/";
+    /// One of those domain names.
+    service_host(name: &str) -> Key<ServiceHost> = "servicehosts/{name}";
+    /// The plans that services share.
+    shared_plans() -> Prefix<SharedPlan> = "serviceplans/";
+    /// One of those plans, by the name of its usage plan.
+    shared_plan(name: &str) -> Key<SharedPlan> = "serviceplans/{name}";
+    /// The lists of the deployments that were written ahead of the commit that uses them.
+    early_writes() -> Prefix<EarlyWrites> = "earlywrites/";
+    /// One of those lists.
+    early_write(id: &str) -> Key<EarlyWrites> = "earlywrites/{id}";
     /// The marks of the services whose last apply the leader still has to complete.
     unfinished_services() -> Prefix<Strings> = "servicework/";
     /// One of those marks, with the reason why the last attempt has failed.

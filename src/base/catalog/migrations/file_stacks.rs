@@ -13,7 +13,7 @@ use turnpike_model::balancer::Action;
 use turnpike_model::id::{ApiId, StageName, UsagePlanId};
 use turnpike_model::json::{items, members, text};
 use turnpike_model::service::{
-    AttackRules, Firewall, Service, ServiceDomain, ServicePool, ServiceRecord,
+    AttackRules, Firewall, Service, ServiceAddress, ServicePool, ServiceRecord,
 };
 use turnpike_model::waf::{self, Kind, Resource};
 
@@ -248,12 +248,9 @@ fn record(
     }
     let domain =
         id_of("Domain").filter(|it| catalog.read(|all| all.exists(&keys::domain_name(it))));
-    let certificate = id_of("ImportedCertificate").or(id_of("Certificate")).map(str::to_owned);
-    record.domain = domain.map(|it| ServiceDomain {
-        name: it.to_owned(),
-        certificate,
-        former_certificate: None,
-    });
+    record
+        .addresses
+        .extend(domain.map(|it| ServiceAddress { host: it.to_owned(), prefix: String::new() }));
     record.portal = catalog
         .values(&keys::portals())?
         .into_iter()

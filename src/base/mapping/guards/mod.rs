@@ -28,6 +28,8 @@ pub struct MethodGuard {
     /// The names of the models that bodies must match, by lowercase content type.
     models: Strings,
     controlled: Vec<ControlledParameter>,
+    /// The names of further checks, which are equal for equal checks.
+    checks: Vec<String>,
     handler: CalledHandler,
 }
 
@@ -53,6 +55,7 @@ impl MethodGuard {
                     controlled: ControlledParameter::all(
                         method.integration.as_ref().map(|it| &it.request_parameters),
                     ),
+                    checks: Vec::new(),
                     handler: method.integration.as_ref().map_or(CalledHandler::NONE, |it| {
                         CalledHandler::of_method(it, variables, is_greedy(path))
                     }),
@@ -87,6 +90,7 @@ impl MethodGuard {
                 cost: costs.get(verb, key.as_method().1).unwrap_or(Cost::DEFAULT).clone(),
                 models: by_lowercase(route.request_models.as_ref()),
                 controlled: ControlledParameter::all(integration.request_parameters.as_ref()),
+                checks: Vec::new(),
                 handler: CalledHandler::of_route(route, integration, variables, is_greedy(path)),
             })
         };
@@ -98,6 +102,11 @@ impl MethodGuard {
         let target = Target::Header(header.to_owned());
         self.controlled
             .push(ControlledParameter { target, value: MappedValue::OfGateway(owner.to_owned()) });
+    }
+
+    /// Adds a check of the caller that only a method with the same name for it covers.
+    pub fn add_check(&mut self, name: String) {
+        self.checks.push(name);
     }
 
     /// The method's name, such as `GET /pets`.
@@ -115,7 +124,10 @@ impl MethodGuard {
 
     /// Whether the method checks anything.
     pub fn is_protected(&self) -> bool {
-        self.authorization != AuthorizationType::None || self.needs_key || !self.models.is_empty()
+        self.authorization != AuthorizationType::None
+            || self.needs_key
+            || !self.models.is_empty()
+            || !self.checks.is_empty()
     }
 
     /// Whether the method's mappings take a header or a query parameter out of the caller's hands.
@@ -140,7 +152,9 @@ impl MethodGuard {
             || (self.authorization == other.authorization
                 && self.authorizer == other.authorizer
                 && has_scopes);
-        has_caller && (!other.needs_key || self.needs_key && self.cost.covers(&other.cost))
+        has_caller
+            && other.checks.iter().all(|it| self.checks.contains(it))
+            && (!other.needs_key || self.needs_key && self.cost.covers(&other.cost))
     }
 
     /// Whether the method gives a backend the parameters that the mappings of `other` guarantee.

@@ -5,7 +5,9 @@ use std::collections::BTreeSet;
 use ipnet::IpNet;
 use serde_json::Value;
 
-use super::{AccessTable, ApiOpening, CorsMember, RouteAccess, RoutePattern, contains, policy};
+use super::{
+    AccessTable, ApiOpening, CorsMember, RouteAccess, RoutePattern, contains, lifts_limits, policy,
+};
 use crate::connection::STREAM_LIFETIME_TAG;
 use crate::http::{Cors, FEATURES_TAG, TRANSFER_MODE_TAG};
 use crate::key_sources::KEY_SOURCES_TAG;
@@ -175,16 +177,13 @@ impl FirewallRules {
     pub fn openings(&self, before: &Self) -> Vec<ApiOpening> {
         let Self { allow, deny, per_address, blocks_attacks_except } = self;
         let allows_more = |old: &Vec<IpNet>| allow.as_ref().is_none_or(|new| !contains(old, new));
-        let is_kept = |(limit, seconds): &(u32, u64)| {
-            per_address.iter().any(|(own, period)| own <= limit && period >= seconds)
-        };
         let blocks_less = |old: &BTreeSet<String>| {
             blocks_attacks_except.as_ref().is_none_or(|new| !new.is_subset(old))
         };
         chosen([
             (ApiOpening::Allow, before.allow.as_ref().is_some_and(allows_more)),
             (ApiOpening::Deny, !contains(deny, &before.deny)),
-            (ApiOpening::PerAddress, !before.per_address.iter().all(is_kept)),
+            (ApiOpening::PerAddress, lifts_limits(per_address, &before.per_address)),
             (ApiOpening::Attacks, before.blocks_attacks_except.as_ref().is_some_and(blocks_less)),
         ])
     }

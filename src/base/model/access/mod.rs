@@ -18,7 +18,7 @@ mod snapshots;
 mod tests;
 mod throttles;
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use ipnet::IpNet;
 
@@ -26,7 +26,7 @@ use crate::work;
 pub use api::{ApiAccess, FirewallRules};
 pub use opening::{ApiOpening, CorsMember, Opening, RouteOpening, refusal};
 pub use pattern::{RoutePattern, with_head};
-pub use route::{AuthorizerCheck, Callers, RouteAccess};
+pub use route::{AuthorizerCheck, Callers, RouteAccess, RouteFirewall};
 pub use router::{PatternRouter, Routing};
 pub use throttles::{RateHolder, RateLimit};
 
@@ -99,18 +99,34 @@ impl AccessTable {
 }
 
 /// A set of addresses.
-pub(crate) struct Networks(Vec<IpNet>);
+#[derive(Debug, PartialEq)]
+pub struct Networks(Vec<IpNet>);
 
 impl Networks {
-    pub(crate) fn new<'a>(blocks: impl IntoIterator<Item = &'a IpNet>) -> Self {
+    /// The addresses in any of the blocks.
+    pub fn new<'a>(blocks: impl IntoIterator<Item = &'a IpNet>) -> Self {
         // The result is sorted, and has no overlaps.
         Self(IpNet::aggregate(&blocks.into_iter().copied().collect()))
     }
 
-    pub(crate) fn contains(&self, block: &IpNet) -> bool {
+    /// Whether the set has all addresses of a block.
+    pub fn contains(&self, block: &IpNet) -> bool {
         let after = self.0.partition_point(|known| known.network() <= block.network());
         self.0[..after].last().is_some_and(|known| known.contains(block))
     }
+
+    /// Whether the set has all addresses of another one.
+    pub fn covers(&self, other: &Self) -> bool {
+        other.0.iter().all(|block| self.contains(block))
+    }
+}
+
+/// Whether a limit of each address is higher or gone. Each has its period in seconds.
+fn lifts_limits(limits: &BTreeSet<(u32, u64)>, before: &BTreeSet<(u32, u64)>) -> bool {
+    let is_kept = |(limit, seconds): &(u32, u64)| {
+        limits.iter().any(|(own, period)| own <= limit && period >= seconds)
+    };
+    !before.iter().all(is_kept)
 }
 
 /// Whether the `outer` networks have all addresses of the `inner` ones.

@@ -43,6 +43,12 @@ pub enum RouteOpening {
     Input(String),
     /// A throttle is higher, or does not apply.
     Rate(RateHolder),
+    /// More addresses may call.
+    Allow,
+    /// The limit of each address is higher, or does not apply.
+    PerAddress,
+    /// The gateway no longer rejects all requests.
+    Rejection,
 }
 
 /// A guard of all routes that is removed or weaker.
@@ -132,6 +138,9 @@ impl fmt::Display for Opening {
                 write!(f, "lift the throttle of {from} in the usage plan {id}")
             }
             RouteOpening::Rate(RateHolder::File) => write!(f, "lift the rate of {from}"),
+            RouteOpening::Allow => write!(f, "allow more addresses for {from}"),
+            RouteOpening::PerAddress => write!(f, "lift the limit of each address for {from}"),
+            RouteOpening::Rejection => write!(f, "stop rejecting {from}"),
         }?;
         if from == to { Ok(()) } else { write!(f, ", for the requests that go to {to}") }
     }

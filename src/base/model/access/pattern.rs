@@ -29,7 +29,41 @@ pub(super) enum Segment<'a> {
     All,
     Rest,
     One,
+    /// A variable that this text follows.
+    Suffixed(&'a str),
     Literal(&'a str),
+}
+
+impl<'a> Segment<'a> {
+    fn of(part: &'a str) -> Self {
+        match PathPart::parse(part) {
+            PathPart::Greedy(_) => Self::Rest,
+            PathPart::Variable(_) => Self::One,
+            PathPart::Literal(_) => {
+                PathPart::suffixed(part).map_or(Self::Literal(part), |it| Self::Suffixed(it.1))
+            }
+        }
+    }
+
+    /// How specific the segment is.
+    fn rank(self) -> Option<usize> {
+        match self {
+            Self::All => None,
+            Self::Rest => Some(0),
+            Self::One => Some(1),
+            Self::Suffixed(suffix) => Some(1 + suffix.len()),
+            Self::Literal(_) => Some(usize::MAX),
+        }
+    }
+
+    /// Whether this one has a suffix, and matches all that another one does.
+    fn has_suffix_of(self, other: Self) -> bool {
+        match (self, other) {
+            (Self::Suffixed(own), Self::Suffixed(other)) => other.ends_with(own),
+            (Self::Suffixed(own), Self::Literal(text)) => text.ends_with(own) && text != own,
+            _ => false,
+        }
+    }
 }
 
 impl RoutePattern {
@@ -43,12 +77,7 @@ impl RoutePattern {
         if (self.verb, self.path.as_str()) == RouteKey::Default.as_method() {
             return vec![Segment::All];
         }
-        let segments = self.path.split('/').skip(1).map(|part| match PathPart::parse(part) {
-            PathPart::Greedy(_) => Segment::Rest,
-            PathPart::Variable(_) => Segment::One,
-            PathPart::Literal(_) => Segment::Literal(part),
-        });
-        segments.collect()
+        self.path.split('/').skip(1).map(Segment::of).collect()
     }
 
     /// The two patterns that together match all requests.
@@ -69,16 +98,14 @@ impl RoutePattern {
     /// The pattern of the requests that match both of two overlapping patterns.
     pub fn intersection(&self, other: &Self) -> Self {
         let [own, others] = [self, other].map(|it| Vec::from_iter(it.path.split('/').skip(1)));
+        let mut names = BTreeSet::new();
         let part = |at: usize| {
-            let both = [&own, &others].map(|parts| parts.get(at).copied());
-            let (_, part) = both.into_iter().flatten().enumerate().min_by_key(|(side, it)| {
-                match PathPart::parse(it) {
-                    PathPart::Literal(_) => (0, *side),
-                    PathPart::Variable(_) => (1, *side),
-                    PathPart::Greedy(_) => (2, *side),
-                }
-            })?;
-            Some(format!("/{part}"))
+            let both = [&others, &own].map(|parts| parts.get(at).copied());
+            let part = both.into_iter().flatten().max_by_key(|it| Segment::of(it).rank())?;
+            Some(match PathPart::name_in(part).filter(|name| !names.insert(*name)) {
+                Some(name) => format!("/{}", part.replacen(name, &format!("{name}{at}"), 1)),
+                None => format!("/{part}"),
+            })
         };
         let verb = if self.verb == Verb::Any { other.verb } else { self.verb };
         Self { verb, path: (0..).map_while(part).collect() }
@@ -128,6 +155,8 @@ impl RoutePattern {
                 (_, Segment::Rest) => return is_mutual,
                 (Segment::One, _) => {}
                 (_, Segment::One) if is_mutual => {}
+                (one, other)
+                    if one.has_suffix_of(*other) || is_mutual && other.has_suffix_of(*one) => {}
                 _ => return false,
             }
         }
@@ -137,13 +166,8 @@ impl RoutePattern {
     /// An HTTP API gives a request to the matching route with the highest precedence. The parts are
     /// whether the route has no greedy variable, how specific each segment is, and whether the route
     /// names a method.
-    pub fn precedence(&self) -> (bool, Vec<u8>, bool) {
-        let ranks = self.segments().into_iter().filter_map(|segment| match segment {
-            Segment::All => None,
-            Segment::Rest => Some(0),
-            Segment::One => Some(1),
-            Segment::Literal(_) => Some(2),
-        });
+    pub fn precedence(&self) -> (bool, Vec<usize>, bool) {
+        let ranks = self.segments().into_iter().filter_map(Segment::rank);
         (!self.is_greedy(), ranks.collect(), self.verb != Verb::Any)
     }
 
@@ -152,12 +176,14 @@ impl RoutePattern {
     /// highest number of segments of any route.
     pub(super) fn shared_requests(&self, other: &Self, depth: usize) -> Vec<Self> {
         let both = [self.segments(), other.segments()];
-        let segment = |at: usize| {
-            let literal = both.iter().find_map(|segments| match segments.get(at) {
-                Some(Segment::Literal(text)) => Some(*text),
-                _ => None,
-            });
-            literal.unwrap_or(UNKNOWN_SEGMENT)
+        let segment = |at: usize| match both
+            .iter()
+            .filter_map(|segments| segments.get(at))
+            .max_by_key(|it| it.rank())
+        {
+            Some(Segment::Literal(text)) => (*text).to_owned(),
+            Some(Segment::Suffixed(suffix)) => [UNKNOWN_SEGMENT, suffix].concat(),
+            _ => UNKNOWN_SEGMENT.to_owned(),
         };
         let needed = both.iter().filter(|segments| segments[..] != [Segment::All]).map(Vec::len);
         let shortest = needed.max().unwrap_or(0);
@@ -168,6 +194,25 @@ impl RoutePattern {
             Self { verb, path: format!("/{}", segments.join("/")) }
         };
         (shortest..=longest).map(request).collect()
+    }
+
+    /// Converts a text with this pattern's variables for a pattern that this one covers.
+    pub fn narrow(&self, template: &str, narrower: &Self) -> String {
+        let theirs = Vec::from_iter(narrower.backend_path().split('/').map(str::to_owned));
+        let value = |name: &str| {
+            let mut parts = self.path.split('/').enumerate();
+            let (at, part) = parts.find(|(_, it)| PathPart::name_in(it) == Some(name))?;
+            Some(match Segment::of(part) {
+                Segment::Rest => theirs.get(at..)?.join("/"),
+                Segment::Suffixed(suffix) => theirs.get(at)?.strip_suffix(suffix)?.to_owned(),
+                _ => theirs.get(at)?.clone(),
+            })
+        };
+        let mut pieces = template.split('{');
+        let start = pieces.next().unwrap_or_default().to_owned();
+        pieces
+            .filter_map(|it| it.split_once('}'))
+            .fold(start, |all, (name, rest)| all + &value(name).unwrap_or_default() + rest)
     }
 
     /// The path as it follows the backend's URL in an integration.
@@ -222,6 +267,19 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_template_follows_a_narrower_pattern() {
+        for (pattern, template, narrower, expected) in [
+            ("ANY /v1/{rest+}", "/api/{rest}", "GET /v1/a/{id}", "/api/a/{id}"),
+            ("ANY /v1/{rest+}", "/api/{rest}?b", "ANY /v1/a/{more+}", "/api/a/{more}?b"),
+            ("ANY /{a}/{b}", "/{b}/{a}", "ANY /{b}/{a}:count", "/{a}:count/{b}"),
+            ("ANY /{a}:count", "/count/{a}", "ANY /b:count", "/count/b"),
+        ] {
+            let [pattern, narrower] = [pattern, narrower].map(RoutePattern::of_key);
+            assert_eq!(pattern.narrow(template, &narrower), expected);
+        }
+    }
+
+    #[test]
     fn patterns_cover_and_overlap() {
         for (one, other, covers, overlaps) in [
             ("ANY /{all+}", "GET /a/b", true, true),
@@ -237,6 +295,12 @@ mod tests {
             ("ANY /", "GET /", true, true),
             ("$default", "GET /", true, true),
             ("ANY /{all+}", "$default", false, true),
+            ("ANY /{a}", "ANY /{b}:count", true, true),
+            ("ANY /{a}:count", "ANY /{b}", false, true),
+            ("ANY /{a}:count", "ANY /b:count", true, true),
+            ("ANY /{a}:count", "ANY /:count", false, false),
+            ("ANY /{a}:count", "ANY /{a}:list", false, false),
+            ("ANY /{a}.tar.gz", "ANY /{a}.gz", false, true),
         ] {
             let [one, other] = [one, other].map(RoutePattern::of_key);
             let found = (one.covers(&other), one.overlaps(&other), other.overlaps(&one));

@@ -1,8 +1,9 @@
 //! The guards of one route, and their comparison.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
-use super::{RateHolder, RateLimit, RouteOpening};
+use super::{Networks, RateHolder, RateLimit, RouteOpening, lifts_limits};
 use crate::rest::{AuthorizationType, ClaimRule, JwtConfiguration, JwtIssuer, Strings};
 
 /// The starts of the mappings' targets that replace or remove an input, each with the input's kind.
@@ -37,6 +38,42 @@ pub struct RouteAccess {
     pub sends_credential: bool,
     /// The throttles that the route's requests pass.
     pub rates: BTreeMap<RateHolder, RateLimit>,
+    /// The rules that only a service's route can have.
+    pub firewall: RouteFirewall,
+}
+
+/// The guards of a service's route that need no credentials.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct RouteFirewall {
+    /// The only addresses that may call; `None` allows all.
+    pub allow: Option<Arc<Networks>>,
+    /// Whether those replace the addresses of the API.
+    pub has_own_allow: bool,
+    /// Each limit of an address, with its period in seconds.
+    pub per_address: BTreeSet<(u32, u64)>,
+    /// Whether those replace the limits of the API.
+    pub has_own_limits: bool,
+    /// Whether the gateway rejects all requests.
+    pub rejects: bool,
+}
+
+impl RouteFirewall {
+    fn openings(&self, before: &Self) -> impl Iterator<Item = RouteOpening> {
+        let Self { allow, has_own_allow, per_address, has_own_limits, rejects } = self;
+        let allows_more = |old: &Networks| allow.as_ref().is_none_or(|new| !old.covers(new));
+        // A change of the API's rules is an opening of the whole API.
+        let is_wider = (*has_own_allow || before.has_own_allow)
+            && before.allow.as_deref().is_some_and(allows_more);
+        [
+            is_wider.then_some(RouteOpening::Allow),
+            ((*has_own_limits || before.has_own_limits)
+                && lifts_limits(per_address, &before.per_address))
+            .then_some(RouteOpening::PerAddress),
+            (before.rejects && !rejects).then_some(RouteOpening::Rejection),
+        ]
+        .into_iter()
+        .flatten()
+    }
 }
 
 /// What the callers of a route need.
@@ -79,16 +116,34 @@ impl RouteAccess {
             let is_callers = OF_CALLER.iter().any(|part| source.contains(part));
             if is_callers { &mut from_caller } else { &mut replaced }.extend(input);
         }
-        let (is_proxy, sends_credential, rates) = (true, false, BTreeMap::new());
-        Self { key, callers, replaced, from_caller, is_proxy, sends_credential, rates }
+        let (sends_credential, rates, firewall) = Default::default();
+        Self {
+            key,
+            callers,
+            replaced,
+            from_caller,
+            is_proxy: true,
+            sends_credential,
+            rates,
+            firewall,
+        }
     }
 
     /// The ways in which this route may admit a request that `before` rejects.
     pub(super) fn openings(&self, before: &Self) -> Vec<RouteOpening> {
         // The credential is an opening of the whole API, because it also concerns new routes.
-        let Self { key: _, callers, replaced, from_caller, is_proxy, sends_credential: _, rates } =
-            self;
+        let Self {
+            key: _,
+            callers,
+            replaced,
+            from_caller,
+            is_proxy,
+            sends_credential: _,
+            rates,
+            firewall,
+        } = self;
         let mut found = callers.openings(&before.callers);
+        found.extend(firewall.openings(&before.firewall));
         // Without a mapping, a proxy passes on the caller's header or query parameter.
         let is_callers =
             |input: &&String| from_caller.contains(*input) || *is_proxy && !input.starts_with(PATH);

@@ -49,7 +49,7 @@ impl<'a, T> PatternRouter<'a, T> {
             for segment in segments {
                 let name = match segment {
                     Segment::All | Segment::Rest => break,
-                    Segment::One => None,
+                    Segment::One | Segment::Suffixed(_) => None,
                     Segment::Literal(text) => Some(text),
                 };
                 branch = branch.below.entry(name).or_default();
@@ -72,7 +72,9 @@ impl<'a, T> PatternRouter<'a, T> {
                 Some(Segment::All | Segment::Rest) => {
                     pending.extend(below.values().map(|next| (next, at)));
                 }
-                Some(Segment::One) => pending.extend(below.values().map(|next| (next, at + 1))),
+                Some(Segment::One | Segment::Suffixed(_)) => {
+                    pending.extend(below.values().map(|next| (next, at + 1)))
+                }
                 Some(Segment::Literal(text)) => {
                     let fitting = [below.get(&Some(*text)), below.get(&None)];
                     pending.extend(fitting.into_iter().flatten().map(|next| (next, at + 1)));

@@ -215,6 +215,9 @@ pub fn cost_tags(tags: &Strings) -> impl Iterator<Item = (&str, &str)> {
 pub(crate) fn shape(verb: Verb, path: &str) -> String {
     let parts = path.split('/').filter(|part| !part.is_empty());
     parts.fold(verb.to_string(), |shape, part| match PathPart::parse(part) {
+        PathPart::Literal(_) if let Some((_, suffix)) = PathPart::suffixed(part) => {
+            shape + "/{}" + suffix
+        }
         PathPart::Literal(text) => shape + "/" + text,
         PathPart::Variable(_) => shape + "/{}",
         PathPart::Greedy(_) => shape + "/{+}",

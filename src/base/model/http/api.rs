@@ -73,7 +73,7 @@ impl Api {
 /// The service to which a resource belongs.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct FileOwner {
-    /// The service's name.
+    /// The service's name; empty for what several services share.
     pub service: String,
     /// The name of the file from which the service was last applied.
     pub file: String,
@@ -83,6 +83,12 @@ impl FileOwner {
     /// The error for a call that would change the resource.
     pub fn refusal(&self) -> String {
         let Self { service, file } = self;
+        if service.is_empty() {
+            return format!(
+                "The file {file} manages this resource, so this call cannot change it. Edit the file and run \
+                 `turnpike apply`."
+            );
+        }
         format!(
             "The file {file} manages the service {service}, so this call cannot change it. Edit the \
              file and run `turnpike apply`, or remove the service with `turnpike delete {service}`."

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 /// The CORS configuration of an HTTP API; absent members were never set.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Cors {
-    /// Origins, `*`, `https://*` or `http://*`.
+    /// Origins, `*`, `https://*` or `http://*`. A service can also have `https://*.example.com`.
     pub allow_origins: Option<Vec<String>>,
     /// Verbs, or `*`.
     pub allow_methods: Option<Vec<String>>,
@@ -38,9 +38,9 @@ impl Cors {
     }
 
     /// Whether one of the configuration's lists has an item, or a wildcard for it.
-    pub(crate) fn includes(list: &Option<Vec<String>>, item: &str) -> bool {
-        list.iter().flatten().any(|known| match known.strip_suffix('*') {
-            Some(start) => item.starts_with(start),
+    pub fn includes(list: &Option<Vec<String>>, item: &str) -> bool {
+        list.iter().flatten().any(|known| match known.split_once('*') {
+            Some((start, end)) => item.strip_prefix(start).is_some_and(|rest| rest.ends_with(end)),
             None => item.eq_ignore_ascii_case(known),
         })
     }

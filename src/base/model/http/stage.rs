@@ -1,6 +1,6 @@
 //! A stage: a name under which a deployment is served, with settings that apply at once.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -60,6 +60,9 @@ pub struct ServiceStage {
     pub sticky: Option<String>,
     /// The ARN under which logs and metrics show the service's firewall.
     pub firewall_arn: String,
+    /// The only domain names that serve the stage; empty if all addresses do.
+    #[serde(default)]
+    pub only_hosts: BTreeSet<String>,
 }
 
 /// Settings of one route, or of all routes; absent members were never set.

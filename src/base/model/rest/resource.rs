@@ -38,6 +38,17 @@ impl<'a> PathPart<'a> {
         }
     }
 
+    /// The variable's name and the suffix of a part such as `{name}:count`. Only the routes of services
+    /// have such parts, which [`parse`](Self::parse) takes for literals.
+    pub fn suffixed(text: &'a str) -> Option<(&'a str, &'a str)> {
+        text.strip_prefix('{')?.split_once('}').filter(|(_, suffix)| !suffix.is_empty())
+    }
+
+    /// The name of the variable in a part, if it has one.
+    pub fn name_in(text: &'a str) -> Option<&'a str> {
+        Some(text.strip_prefix('{')?.split_once('}')?.0.trim_end_matches('+'))
+    }
+
     /// Whether it matches more than one segment text.
     pub fn is_variable(self) -> bool {
         !matches!(self, Self::Literal(_))
@@ -48,7 +59,9 @@ impl<'a> PathPart<'a> {
         let unnamed = |part| match Self::parse(part) {
             Self::Variable(_) => Self::Variable(""),
             Self::Greedy(_) => Self::Greedy(""),
-            literal @ Self::Literal(_) => literal,
+            Self::Literal(text) => {
+                Self::suffixed(text).map_or(Self::Literal(text), |it| Self::Variable(it.1))
+            }
         };
         one.split('/').map(unnamed).eq(other.split('/').map(unnamed))
     }

@@ -45,7 +45,7 @@ impl AdoptedService {
                 None => Preflights::Protected,
             },
             rate: rate(&stage.default_route_settings),
-            max_body_mib: tags.get(MAX_REQUEST_TAG).and_then(|it| it.parse().ok()),
+            max_body: tags.get(MAX_REQUEST_TAG).map(|_| transparency.max_request),
             timeout_seconds: tags.get(TIMEOUT_TAG).and_then(|it| it.parse().ok()),
             cache: stage.cache(),
             issuer_keys: issuers
@@ -121,7 +121,10 @@ impl AdoptedService {
                 routes.entry(pattern.shape()).or_insert((pattern, route));
             }
         }
-        self.service.routes = routes.into_values().collect();
+        let mut responses = routes.values().map(|(_, route)| &route.response);
+        let mut usual = responses.next().cloned().unwrap_or_default();
+        responses.for_each(|own| usual.retain(|name, value| own.get(name) == Some(value)));
+        (self.service.routes, self.service.response) = (routes.into_values().collect(), usual);
     }
 
     /// A check for which a file has no words becomes a key, so that no export is open.

@@ -58,6 +58,26 @@ pub struct ServicePool {
     /// Whether targets may have any certificate.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_unverified: bool,
+    /// The pool's own authorities or client certificate.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tls: Option<PoolTls>,
+}
+
+/// The TLS settings of a pool. Their PEM is stored as [secrets](super::BackendSecrets) are, so that a
+/// rollback keeps a renewal.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub struct PoolTls {
+    /// Whether it trusts its own authorities instead of the machine's.
+    pub has_ca: bool,
+    /// Whether it presents a certificate.
+    pub has_certificate: bool,
+}
+
+impl PoolTls {
+    /// The names of the secrets, which take the place of a header's.
+    pub const PARTS: [&str; 3] = ["ca", "certificate", "key"];
+    /// The owner of the secrets, which no route can be.
+    pub const OWNER: &str = "tls";
 }
 
 /// The scheme and the authority of a URL.
@@ -88,6 +108,7 @@ impl ServicePool {
                 Stickiness::SourceIp => PoolSticky::SourceIp,
             }),
             is_unverified: group.trust(tags) == TargetTrust::Unverified,
+            tls: None,
         }
     }
 

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 
+use super::AllowList;
 use crate::access::FirewallRules;
 use crate::id::{ApiId, DeploymentId};
 
@@ -13,7 +14,7 @@ use crate::id::{ApiId, DeploymentId};
 #[serde(default)]
 pub struct Firewall {
     /// The only addresses that may call; `None` allows all.
-    pub allow: Option<BTreeSet<IpNet>>,
+    pub allow: AllowList,
     /// The addresses that may not call.
     pub deny: BTreeSet<IpNet>,
     /// Each limit of an address, with its period in seconds.

@@ -11,6 +11,7 @@ mod record;
 mod restriction;
 mod route;
 mod table;
+mod test_call;
 mod view;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,14 +24,17 @@ use crate::key_sources::KeySource;
 use crate::rest::Strings;
 use crate::transparent::BackendHost;
 pub use adoption::AdoptedService;
-pub use backend::{PoolProtocol, PoolSticky, ServicePool, origin_of};
+pub use backend::{PoolProtocol, PoolSticky, PoolTls, ServicePool, origin_of};
 pub use credentials::{BackendSecret, BackendSecrets};
 pub use firewall::{AttackRules, Firewall};
-pub use record::{ServiceDomain, ServiceRecord};
+pub use record::{ServiceAddress, ServiceHost, ServiceRecord, SharedPlan};
 pub use restriction::Irreconcilable;
 pub use route::{
-    HeaderChanges, RouteAuth, RouteDocumentation, RouteRate, ServiceRoute, TokenCheck, TokenRate,
+    AddressLimit, AllowList, HeaderChanges, RouteAction, RouteAuth, RouteDocumentation, RouteRate,
+    ServiceRoute, TokenCheck, TokenRate,
 };
+pub use test_call::{TestCall, Verdict};
+pub use view::mappings;
 
 /// Maximum number of routes of a service.
 pub const MAX_ROUTES: usize = 2500;
@@ -53,12 +57,16 @@ pub struct Service {
     pub firewall: Firewall,
     /// The bucket that all routes without their own share.
     pub rate: Option<TokenRate>,
-    /// The limit of a request's body, unless it is the default.
-    pub max_body_mib: Option<u32>,
+    /// The limit of a request's body in bytes, unless it is the default.
+    pub max_body: Option<u64>,
     /// The longest silence of a backend or a caller, unless it is the default.
     pub timeout_seconds: Option<u32>,
     /// The cache of responses.
     pub cache: Option<ResponseCache>,
+    /// Whether responses are compressed.
+    pub compresses: bool,
+    /// The changes of the headers of the responses that no route has.
+    pub response: HeaderChanges,
     /// The OpenAPI document.
     pub document: Option<ServiceDocument>,
     /// The address of each issuer's keys, by the issuer's URL.
@@ -135,6 +143,31 @@ impl Service {
     pub fn rate_of(&self, route: &ServiceRoute) -> Option<RouteRate> {
         let shared = || Some(RouteRate { bucket: String::new(), limit: self.rate? });
         route.rate.clone().or_else(shared)
+    }
+
+    /// The addresses that may call a route.
+    pub fn allow_of<'a>(&'a self, route: &'a ServiceRoute) -> &'a AllowList {
+        route.allow.as_ref().unwrap_or(&self.firewall.allow)
+    }
+
+    /// The limits of an address for a route, or for a request without one.
+    pub fn per_address_of(&self, route: Option<&ServiceRoute>) -> BTreeSet<AddressLimit> {
+        let limit =
+            |&(requests, seconds): &_| AddressLimit { owner: String::new(), requests, seconds };
+        let own = route.and_then(|it| it.per_address.clone());
+        own.unwrap_or_else(|| self.firewall.per_address.iter().map(limit).collect())
+    }
+
+    /// The rules that can apply before a request is routed: their addresses include those of all routes.
+    pub fn outer_firewall(&self) -> Firewall {
+        let mut firewall = self.firewall.clone();
+        for own in self.routes.values().filter_map(|it| it.allow.as_ref()) {
+            match (&mut firewall.allow, own) {
+                (Some(all), Some(own)) => all.extend(own),
+                (all, _) => *all = None,
+            }
+        }
+        firewall
     }
 
     /// Whether every path has a route for every method.

@@ -1,6 +1,7 @@
-//! The state of a service outside its deployments. A rollback does not change it.
+//! The state of services outside their deployments. A rollback does not change it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
@@ -15,10 +16,17 @@ pub struct ServiceRecord {
     pub stage: StageName,
     /// The `name` in the file. Another file may give one of its environments the same full name.
     pub base_name: String,
+    /// The owner that may prune the service.
+    pub owner: Option<String>,
+    /// The environments whose applies include the service; an empty name stands for none. A file
+    /// without environments is part of each.
+    pub environments: BTreeSet<String>,
     /// The file's plans by name, and those that it has lost and that still have keys or usage.
     pub plans: BTreeMap<String, UsagePlanId>,
-    /// The domain name.
-    pub domain: Option<ServiceDomain>,
+    /// The shared plans that include the service, by their names in the file.
+    pub shared_plans: BTreeMap<String, UsagePlanId>,
+    /// The addresses at domain names, in the file's order.
+    pub addresses: Vec<ServiceAddress>,
     /// The ID of the portal that shows the service.
     pub portal: Option<String>,
     /// For each stored deployment, the names of its pools and the [recipients](Self::recipient) of its
@@ -28,21 +36,24 @@ pub struct ServiceRecord {
     pub former_stage: Option<StageName>,
     /// The IDs of the portals that still have to stop showing a stage.
     pub former_portals: BTreeSet<(String, StageName)>,
-    /// The deployment and the domain name that the portal's pages show.
+    /// The deployment and the addresses that the portal's pages show.
     pub edition: String,
 }
 
 impl ServiceRecord {
     /// The record of a service that has only its stage.
     pub fn new(api: ApiId, stage: StageName) -> Self {
-        let (base_name, plans, domain, portal) = Default::default();
-        let (backends, former_stage, former_portals, edition) = Default::default();
+        let (base_name, owner, environments, plans, shared_plans, addresses) = Default::default();
+        let (portal, backends, former_stage, former_portals, edition) = Default::default();
         Self {
             api,
             stage,
             base_name,
+            owner,
+            environments,
             plans,
-            domain,
+            shared_plans,
+            addresses,
             portal,
             backends,
             former_stage,
@@ -63,18 +74,65 @@ impl ServiceRecord {
 
     /// The [`edition`](Self::edition) of pages that show a deployment.
     pub fn edition_for(&self, deployment: Option<&DeploymentId>) -> String {
-        let domain = self.domain.as_ref().map_or("", |it| &it.name);
-        format!("{} {domain}", deployment.map_or("", DeploymentId::as_str))
+        let start = deployment.map_or("", DeploymentId::as_str).to_owned();
+        self.addresses.iter().fold(start, |all, it| format!("{all} {it}"))
     }
 }
 
-/// A service's domain name.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct ServiceDomain {
-    /// The host name.
-    pub name: String,
-    /// The ARN of the file's certificate.
+/// A host, and the segments that precede a service's paths there.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct ServiceAddress {
+    /// The domain name.
+    pub host: String,
+    /// The segments without slashes around them; empty for the whole host.
+    pub prefix: String,
+}
+
+impl ServiceAddress {
+    /// The rest of another address below this one, which is empty if both are equal.
+    pub fn rest_of<'a>(&self, other: &'a Self) -> Option<&'a str> {
+        let rest = other.prefix.strip_prefix(&self.prefix).filter(|_| self.host == other.host)?;
+        if self.prefix.is_empty() || rest.is_empty() { Some(rest) } else { rest.strip_prefix('/') }
+    }
+}
+
+impl fmt::Display for ServiceAddress {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}{}{}", self.host, if self.prefix.is_empty() { "" } else { "/" }, self.prefix)
+    }
+}
+
+/// A domain name that belongs to the services at its addresses.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct ServiceHost {
+    /// The ARN of the files' certificate.
     pub certificate: Option<String>,
-    /// The ARN of the certificate that serves until an authority has issued the file's.
+    /// The ARN of the certificate that serves until an authority has issued the files' one.
     pub former_certificate: Option<String>,
+    /// Whether the domain name does not have the files' certificate yet.
+    pub is_pending: bool,
+}
+
+/// A usage plan of a file without a name, which any service can name.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct SharedPlan {
+    /// The usage plan.
+    pub id: UsagePlanId,
+    /// The plan's name in files.
+    pub name: String,
+    /// The environment.
+    pub environment: Option<String>,
+    /// The name of the file.
+    pub file: String,
+    /// The owner that may prune the plan.
+    pub owner: Option<String>,
+    /// The ID of the portal that offers the plan, and shows its services.
+    pub portal: Option<String>,
+}
+
+impl SharedPlan {
+    /// The name of the usage plan.
+    pub fn full_name(name: &str, environment: Option<&str>) -> String {
+        environment.map_or(name.to_owned(), |it| format!("{name}-{it}"))
+    }
 }

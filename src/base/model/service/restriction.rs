@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
-    AttackRules, Firewall, Preflights, RouteAuth, RouteRate, Service, ServiceRoute, TokenCheck,
-    TokenRate,
+    AllowList, AttackRules, Firewall, Preflights, RouteAuth, RouteRate, Service, ServiceRoute,
+    TokenCheck, TokenRate,
 };
 use crate::access::{
     Networks, Opening, PatternRouter, RateLimit, RouteOpening, RoutePattern, Routing, with_head,
@@ -35,9 +35,8 @@ impl Service {
     /// The service that behaves like this one, but admits only the requests that `other` admits too.
     /// If this one `is_newer`, it also loses the open routes that it adds to a protected service.
     pub fn restricted_by(&self, other: &Self, is_newer: bool) -> Result<Self, Irreconcilable> {
-        let hides_new = is_newer && other.routes.values().any(|it| !it.auth.is_open());
         let restricted = Self {
-            routes: self.restricted_routes(other, hides_new)?,
+            routes: self.restricted_routes(other, is_newer)?,
             cors: self.cors.restricted_by(&other.cors, is_newer),
             firewall: self.firewall.restricted_by(&other.firewall)?,
             rate: lower(self.rate, other.rate),
@@ -66,18 +65,21 @@ impl Service {
     fn restricted_routes(
         &self,
         other: &Self,
-        hides_new: bool,
+        is_newer: bool,
     ) -> Result<BTreeMap<RoutePattern, ServiceRoute>, Irreconcilable> {
+        let hides_new = is_newer && other.routes.values().any(|it| !it.auth.is_open());
         let sides = [&self.routes, &other.routes].map(with_head);
         let [ours, theirs] = sides.each_ref().map(|it| Router::new(Routing::GreedyLast, it));
         let restrict = |pattern: &RoutePattern| {
             let Some((known, own)) = ours.route_of(pattern) else { return Ok(None) };
             let mut route = match theirs.route_of(pattern) {
-                Some((_, others)) => self.restricted_route(own, (other, others)),
+                Some((_, others)) => {
+                    self.restricted_route((pattern, own), (other, others), is_newer)?
+                }
                 None if hides_new && own.auth.is_open() => return Ok(None),
-                None => Some(own.clone()),
-            }
-            .ok_or_else(|| Irreconcilable::Auth(pattern.to_string()))?;
+                None => own.clone(),
+            };
+            route.action = route.action.map(|it| it.narrowed(known, pattern));
             route.has_trailing_slash |=
                 known.is_greedy() && !pattern.is_greedy() && pattern.path != "/";
             Ok(Some(route))
@@ -87,7 +89,7 @@ impl Service {
         for (pattern, own) in &sides[0] {
             let whole = restrict(pattern)?;
             for (others, route) in theirs.overlapping(pattern) {
-                let part = self.restricted_route(own, (other, route));
+                let part = self.restricted_route((pattern, own), (other, route), is_newer).ok();
                 if !others.covers(pattern) && (part.is_none() || part != whole) {
                     pending.push(pattern.intersection(others));
                 }
@@ -111,26 +113,51 @@ impl Service {
         for pattern in patterns.into_values() {
             routes.extend(restrict(&pattern)?.map(|route| (pattern, route)));
         }
+        Ok(self.without_implied(&routes))
+    }
+
+    /// Leaves out the routes for `HEAD` that only repeat those for `GET`.
+    fn without_implied(
+        &self,
+        routes: &BTreeMap<RoutePattern, ServiceRoute>,
+    ) -> BTreeMap<RoutePattern, ServiceRoute> {
         let is_implied = |(pattern, route): &(&RoutePattern, &ServiceRoute)| {
             let get = RoutePattern { verb: Verb::Get, path: pattern.path.clone() };
             pattern.verb == Verb::Head
                 && !self.routes.contains_key(pattern)
                 && routes.get(&get) == Some(route)
         };
-        Ok(routes
+        routes
             .iter()
             .filter(|it| !is_implied(it))
             .map(|(key, it)| (key.clone(), it.clone()))
-            .collect())
+            .collect()
     }
 
-    /// Returns `None` if no caller of either route would satisfy both.
     fn restricted_route(
         &self,
-        own: &ServiceRoute,
+        (pattern, own): (&RoutePattern, &ServiceRoute),
         (other, others): (&Self, &ServiceRoute),
-    ) -> Option<ServiceRoute> {
-        let mut route = ServiceRoute { auth: own.auth.restricted_by(&others.auth)?, ..own.clone() };
+        is_newer: bool,
+    ) -> Result<ServiceRoute, Irreconcilable> {
+        let auth = own
+            .auth
+            .restricted_by(&others.auth)
+            .ok_or_else(|| Irreconcilable::Auth(pattern.to_string()))?;
+        let mut route = ServiceRoute { auth, ..own.clone() };
+        if own.per_address.is_some() || others.per_address.is_some() {
+            route.per_address =
+                Some(&self.per_address_of(Some(own)) | &other.per_address_of(Some(others)));
+        }
+        if own.allow.is_some() || others.allow.is_some() {
+            route.allow = Some(both_allow(self.allow_of(own), other.allow_of(others))?);
+        }
+        // A new response for maintenance would look like a regression, whereas its end is none.
+        let starts_maintenance = !is_newer && others.own_status() >= Some(500);
+        if !own.rejects() && (others.rejects() || starts_maintenance) {
+            (route.action, route.backend) = (others.action.clone(), String::new());
+            (route.credential_header, route.credential_owner) = Default::default();
+        }
         // A backend may rely on a header that callers cannot set. The value is only the other side's.
         let root = RoutePattern::of_key("ANY /");
         let replaced = other.guards(&root, others).replaced;
@@ -150,7 +177,7 @@ impl Service {
             }
             .filter(|it| !it.bucket.is_empty());
         }
-        Some(route)
+        Ok(route)
     }
 }
 
@@ -219,22 +246,12 @@ impl Firewall {
     fn restricted_by(&self, other: &Self) -> Result<Self, Irreconcilable> {
         let Self { allow, deny, per_address, attacks } = self;
         let (ours, theirs) = (self.rules(), other.rules());
-        let allow = match allow.as_ref().zip(other.allow.as_ref()) {
-            Some((own, others)) => {
-                let (mut both, outer) = (own.clone(), Networks::new(others));
-                both.retain(|it| outer.contains(it));
-                let (kept, outer) = (Networks::new(&both), Networks::new(own));
-                both.extend(others.iter().filter(|it| outer.contains(it) && !kept.contains(it)));
-                Some(Some(both).filter(|it| !it.is_empty()).ok_or(Irreconcilable::Allow)?)
-            }
-            None => allow.clone().or_else(|| other.allow.clone()),
-        };
         let denied = Networks::new(deny);
         let mut limits: BTreeSet<_> = per_address | &other.per_address;
         let all = limits.clone();
         limits.retain(|own| !all.iter().any(|it| it != own && it.0 <= own.0 && it.1 >= own.1));
         Ok(Self {
-            allow,
+            allow: both_allow(allow, &other.allow)?,
             deny: deny
                 .iter()
                 .chain(other.deny.iter().filter(|it| !denied.contains(it)))
@@ -250,6 +267,18 @@ impl Firewall {
             },
         })
     }
+}
+
+/// The addresses that are in two lists.
+fn both_allow(own: &AllowList, other: &AllowList) -> Result<AllowList, Irreconcilable> {
+    let Some((own, others)) = own.as_ref().zip(other.as_ref()) else {
+        return Ok(own.clone().or_else(|| other.clone()));
+    };
+    let (mut both, outer) = (own.clone(), Networks::new(others));
+    both.retain(|it| outer.contains(it));
+    let (kept, outer) = (Networks::new(&both), Networks::new(own));
+    both.extend(others.iter().filter(|it| outer.contains(it) && !kept.contains(it)));
+    if both.is_empty() { Err(Irreconcilable::Allow) } else { Ok(Some(both)) }
 }
 
 fn lower(own: Option<TokenRate>, other: Option<TokenRate>) -> Option<TokenRate> {

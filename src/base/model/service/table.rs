@@ -1,8 +1,12 @@
 //! Who may call each route of a service.
 
+use std::sync::Arc;
+
 use super::view::mappings;
 use super::{Preflights, Service, ServiceRoute};
-use crate::access::{AccessTable, ApiAccess, RateHolder, RouteAccess, RoutePattern, Routing};
+use crate::access::{
+    AccessTable, ApiAccess, Networks, RateHolder, RouteAccess, RouteFirewall, RoutePattern, Routing,
+};
 use crate::http::Cors;
 
 impl Service {
@@ -19,7 +23,9 @@ impl Service {
             pools: _,
             host: _,
             key_sources: _,
-            max_body_mib: _,
+            max_body: _,
+            compresses: _,
+            response: _,
             timeout_seconds: _,
             document: _,
             // A cache's key always has the caller.
@@ -38,19 +44,32 @@ impl Service {
             firewall: firewall.rules(),
             ..ApiAccess::default()
         };
-        let routes = routes.iter().map(|(key, route)| (key.clone(), self.guards(key, route)));
+        let usual = firewall.allow.as_ref().map(|it| Arc::new(Networks::new(it)));
+        let routes = routes.iter().map(|(key, route)| {
+            let mut guards = self.guards(key, route);
+            if route.allow.is_none() {
+                guards.firewall.allow.clone_from(&usual);
+            }
+            (key.clone(), guards)
+        });
         AccessTable { routing: Routing::GreedyLast, routes: routes.collect(), api }.with_head()
     }
 
+    /// The guards of a route, without the service's addresses.
     pub(super) fn guards(&self, pattern: &RoutePattern, route: &ServiceRoute) -> RouteAccess {
         let ServiceRoute {
             auth,
             credential_header,
             request,
-            // `rate_of` reads it.
+            allow,
+            per_address,
+            // `rate_of` and `rejects` read these.
             rate: _,
+            action: _,
             // These change how a request is served, but not whose request is.
             backend: _,
+            max_body: _,
+            timeout_seconds: _,
             credential_owner: _,
             has_trailing_slash: _,
             response: _,
@@ -65,6 +84,17 @@ impl Service {
                 .into_iter()
                 .collect(),
             sends_credential: credential_header.is_some(),
+            firewall: RouteFirewall {
+                allow: allow.iter().flatten().next().map(|it| Arc::new(Networks::new(it))),
+                has_own_allow: allow.is_some(),
+                per_address: self
+                    .per_address_of(Some(route))
+                    .iter()
+                    .map(|it| (it.requests, it.seconds))
+                    .collect(),
+                has_own_limits: per_address.is_some(),
+                rejects: route.rejects(),
+            },
             ..RouteAccess::new(pattern.to_string(), auth.callers(), &mappings(request))
         }
     }

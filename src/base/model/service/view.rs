@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{HeaderChanges, Preflights, Service, ServiceRoute, TokenCheck};
+use super::{HeaderChanges, Preflights, RouteAction, Service, ServiceRoute, TokenCheck};
 use crate::access::RoutePattern;
 use crate::cost::COST_TAG;
 use crate::http::{
@@ -25,6 +25,8 @@ impl Service {
     /// The view of this service as a deployment of an API.
     pub fn view(&self, mut api: Api) -> Snapshot {
         api.tags = self.tags();
+        // The stage decides this, so that no rollback changes it.
+        api.disable_execute_api_endpoint = false;
         api.cors =
             if let Preflights::Gateway(cors) = &self.cors { Some(cors.clone()) } else { None };
         let (mut routes, mut integrations, mut authorizers) =
@@ -63,7 +65,7 @@ impl Service {
             (KEY_SOURCES_TAG, (!sources.is_empty()).then(|| sources.join(" "))),
             (BACKEND_HOST_TAG, self.host.map(|it| it.to_string())),
             (CREDENTIAL_TAG, self.routes.values().find_map(|it| it.credential_header.clone())),
-            (MAX_REQUEST_TAG, self.max_body_mib.map(|it| it.to_string())),
+            (MAX_REQUEST_TAG, self.max_body.map(|it| it.div_ceil(1 << 20).to_string())),
             (TIMEOUT_TAG, self.timeout_seconds.map(|it| it.to_string())),
         ];
         let costs = self.routes.iter().filter_map(|(pattern, route)| {
@@ -118,10 +120,15 @@ fn integration(number: usize, pattern: &RoutePattern, route: &ServiceRoute) -> I
     let slash = if route.has_trailing_slash { "/" } else { "" };
     let [request, response] =
         [&route.request, &route.response].map(|it| (!it.is_empty()).then(|| mappings(it)));
+    let path = match &route.action {
+        None => Some(pattern.backend_path() + slash),
+        Some(RouteAction::Rewrite(template)) => Some(template.clone()),
+        Some(RouteAction::Redirect(..) | RouteAction::Respond(..)) => None,
+    };
     Integration {
-        kind: IntegrationType::HttpProxy,
-        method: Some(pattern.verb.to_string()),
-        uri: Some(format!("{}{}{slash}", route.backend, pattern.backend_path())),
+        kind: if path.is_some() { IntegrationType::HttpProxy } else { IntegrationType::Mock },
+        method: path.as_ref().map(|_| pattern.verb.to_string()),
+        uri: path.map(|path| route.backend.clone() + &path),
         request_parameters: request,
         response_parameters: response.map(|it| [(ANY_STATUS.to_owned(), it)].into()),
         ..Integration::new(IntegrationId::new(format!("i{number:05}")), Protocol::Http)
@@ -129,7 +136,7 @@ fn integration(number: usize, pattern: &RoutePattern, route: &ServiceRoute) -> I
 }
 
 /// Changes of headers as an integration's parameter mappings.
-pub(super) fn mappings(changes: &HeaderChanges) -> Strings {
+pub fn mappings(changes: &HeaderChanges) -> Strings {
     let mapping = |(name, value): (&String, &Option<String>)| match value {
         Some(value) => (format!("overwrite:header.{name}"), value.clone()),
         None => (format!("remove:header.{name}"), "''".to_owned()),

@@ -8,6 +8,7 @@ use crate::wire::Call;
 use turnpike_cloudwatch::alarms::Action;
 use turnpike_identity::sigv4::hex_sha256;
 use turnpike_mapping::query::Query;
+use turnpike_model::json::{items_mut, text};
 use turnpike_model::text::uncapitalized;
 
 /// What CloudTrail writes in the place of a secret.
@@ -90,16 +91,18 @@ fn form(text: &str) -> Map<String, Value> {
 
 fn members(call: &Call, audited: &Audited) -> Option<Map<String, Value>> {
     // Stored documents have password hashes and secrets under names that do not say so.
-    if call.body.len() > MAX_READ || audited.name == "ImportDocuments" {
+    // An apply names its services only in its body.
+    if call.body.len() > MAX_READ && audited.name != "ApplyService"
+        || audited.name == "ImportDocuments"
+    {
         return None;
     }
     let Some((service, operation)) = audited.row else {
         let mut all: Map<String, Value> = serde_json::from_slice(&call.body).ok()?;
         // The constants of headers in an API file may be secrets.
-        for (_, file) in all.iter_mut().filter(|it| ["file", "document"].contains(&it.0.as_str())) {
-            if let Some(text) = file.as_str() {
-                *file = json!({"bytes": text.len(), "sha256": hex_sha256(text.as_bytes())});
-            }
+        for file in all.get_mut("files").into_iter().flat_map(items_mut) {
+            let sha256 = hex_sha256(text(&file["text"]).as_bytes());
+            *file = json!({"name": text(&file["name"]), "sha256": sha256});
         }
         return Some(all);
     };

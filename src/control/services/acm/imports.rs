@@ -34,7 +34,8 @@ impl Target<'_> {
         let catalog = &self.control.catalog;
         let given = self.given()?;
         let now = self.control.clock.seconds();
-        check(&given, now)?;
+        // An API file may name a certificate whose issuer callers trust directly.
+        check(&given, now, !catalog.is_staged())?;
         let given_tags = tags::read(self.body)?;
         let (id, edit) = match arn {
             Some(_) if !given_tags.is_empty() => {
@@ -124,7 +125,7 @@ fn unreadable(member: &str, problem: Problem) -> Error {
 
 /// The certificate is valid now, the key is its own, and each certificate of the chain has signed
 /// the one before it (docs/internals/aws/certificates.md#what-can-be-imported).
-fn check(given: &Given, now: i64) -> Result<(), Error> {
+fn check(given: &Given, now: i64, needs_chain: bool) -> Result<(), Error> {
     let leaf = parse("Certificate", given.body.as_bytes())?;
     let [leaf] = leaf.as_slice() else {
         return Err(errors::invalid(
@@ -152,7 +153,7 @@ fn check(given: &Given, now: i64) -> Result<(), Error> {
     }
     match &given.chain {
         Some(chain) => check_chain(leaf, &parse("CertificateChain", chain.as_bytes())?),
-        None if is_signed_by(leaf, leaf) => Ok(()),
+        None if !needs_chain || is_signed_by(leaf, leaf) => Ok(()),
         None => Err(errors::invalid(
             "Provided certificate is not a valid self signed. Please provide either a valid self-signed certificate or \
              certificate chain.",
@@ -242,7 +243,7 @@ mod tests {
                 chain: chain.cloned(),
                 key: key.serialize_pem().into_bytes(),
             };
-            let refused = check(&given, NOW).err().map(|error| error.to_string());
+            let refused = check(&given, NOW, true).err().map(|error| error.to_string());
             match (&refused, expected) {
                 (Some(refused), Some(expected)) => {
                     assert!(refused.starts_with(expected), "{refused}")

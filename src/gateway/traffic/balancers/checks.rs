@@ -85,7 +85,7 @@ async fn watch(checker: Rc<Checker>, group: Arc<Group>, target: Arc<Target>) {
         let (started, document) = (Instant::now(), group.document.load_full());
         let settings = &document.health_check;
         let is_http2 = !group.version.is_default() && settings.protocol.is_http();
-        let result = checker.check(&target, settings, is_http2, group.trust()).await;
+        let result = checker.check(&target, settings, is_http2, &group).await;
         let (verdict, needed) = match (&result, target.health()) {
             (Ok(()), Health::Unhealthy) => (Health::Healthy, settings.healthy_threshold),
             (Ok(()), _) => (Health::Healthy, 1),
@@ -123,9 +123,9 @@ impl Checker {
         target: &Target,
         settings: &HealthCheck,
         is_http2: bool,
-        trust: TargetTrust,
+        group: &Group,
     ) -> Result<(), Problem> {
-        let _turn = self.running.acquire().await;
+        let (_turn, trust) = (self.running.acquire().await, group.trust());
         let port = settings.port.unwrap_or(target.address.port());
         let is_verified = trust == TargetTrust::Verified;
         // A check that only connects must not call a target healthy whose certificate is rejected.
@@ -136,7 +136,7 @@ impl Checker {
         if trust == TargetTrust::AsAtAws {
             origin.authority = Endpoint { host: origin.host.clone(), port }.to_string();
         }
-        let mut tls = (secure && !is_verified).then(EndpointTls::unverified);
+        let mut tls = group.tls().filter(|_| secure);
         if secure && is_http2 {
             tls = Some(EndpointTls::for_http2(tls.as_deref()));
         }

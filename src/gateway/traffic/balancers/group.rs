@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::sticky::Sticky;
+use turnpike_http::client::EndpointTls;
 use turnpike_http::client::pool::{self, Endpoint, Health, Hedging, Policy, Pool, Pools, Rules};
 use turnpike_model::balancer::{
     Algorithm, PoolSettings, Protocol, ProtocolVersion, Target, TargetGroup, TargetReason,
@@ -24,6 +25,8 @@ pub(crate) struct Group {
     pub(crate) version: ProtocolVersion,
     pub(crate) sticky: ArcSwapOption<Sticky>,
     trust: ArcSwap<TargetTrust>,
+    /// The authorities and the client certificate of a service's pool.
+    pub(super) tls: ArcSwapOption<EndpointTls>,
     /// Whether it speaks HTTP/1.1, has no stickiness, and does not call targets by their own names.
     is_plain: AtomicBool,
     pub(super) document: ArcSwap<TargetGroup>,
@@ -48,6 +51,7 @@ impl Group {
             version: document.protocol_version,
             sticky: ArcSwapOption::empty(),
             trust: ArcSwap::from_pointee(TargetTrust::Verified),
+            tls: ArcSwapOption::empty(),
             is_plain: AtomicBool::default(),
             document: ArcSwap::from_pointee(document.clone()),
             problems: Mutex::default(),
@@ -71,6 +75,13 @@ impl Group {
 
     pub(crate) fn trust(&self) -> TargetTrust {
         **self.trust.load()
+    }
+
+    /// The TLS settings for the targets, unless they are the caller's.
+    pub(super) fn tls(&self) -> Option<Arc<EndpointTls>> {
+        self.tls
+            .load_full()
+            .or_else(|| (self.trust() != TargetTrust::Verified).then(EndpointTls::unverified))
     }
 
     pub(super) fn is_plain(&self) -> bool {

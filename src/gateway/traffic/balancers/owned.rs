@@ -1,11 +1,14 @@
 //! The pools of services. They have no load balancer: a call to a pool's host goes to its targets.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::Balancers;
 use super::group::Group;
 use turnpike_catalog::keys;
+use turnpike_http::client::EndpointTls;
 use turnpike_model::balancer::dns_name;
+use turnpike_model::service::{BackendSecrets, PoolTls, ServicePool};
 
 /// Keeps the targets of a service's pool under health checks. A pool that only an earlier deployment
 /// calls has no claim, because its targets may have been shut down.
@@ -17,12 +20,41 @@ impl Drop for PoolClaim {
     }
 }
 
+/// A pool's own TLS settings. If its secrets are missing, it accepts no target.
+fn tls_of(pool: &ServicePool, secrets: &BackendSecrets) -> Option<Arc<EndpointTls>> {
+    let own = pool.tls.as_ref()?;
+    // After a rollback, some targets may have newer values than others.
+    let [authorities, certificate, key] = PoolTls::PARTS.map(|part| {
+        Vec::from_iter(
+            pool.target_origins().filter_map(|it| secrets.find(PoolTls::OWNER, &it, part)),
+        )
+    });
+    let authorities = String::from_iter(BTreeSet::from_iter(authorities));
+    let [certificate, key] =
+        [certificate, key].map(|all| all.first().map_or(&[][..], |it| it.as_bytes()));
+    let (authorities, identity) = (
+        own.has_ca.then_some(authorities.as_bytes()),
+        own.has_certificate.then_some((certificate, key)),
+    );
+    let made = EndpointTls::of_pem(authorities, identity, !pool.is_unverified);
+    Some(made.unwrap_or_else(|error| {
+        tracing::error!(
+            pool = pool.name,
+            error,
+            "a pool's TLS settings are unusable; apply its file again"
+        );
+        EndpointTls::distrustful()
+    }))
+}
+
 impl Balancers {
     /// Claims a pool for a stage. The pool is ready before the stage is served, although the catalog
     /// reports it later.
-    pub(crate) fn claim(&self, name: &str) -> Option<PoolClaim> {
+    pub(crate) fn claim(&self, pool: &ServicePool, secrets: &BackendSecrets) -> Option<PoolClaim> {
+        let name = &pool.name;
         let find = || self.0.owned.load().get(&dns_name(name)).cloned();
         let group = find().or_else(|| self.refresh_owned(name).then(find)?)?;
+        group.tls.store(tls_of(pool, secrets));
         group.count_claim(1);
         self.0.changed.notify_one();
         Some(PoolClaim(group))

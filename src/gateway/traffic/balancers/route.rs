@@ -9,10 +9,10 @@ use http::StatusCode;
 use super::Balancers;
 use super::group::Group;
 use turnpike_http::client::pool::Pool;
-use turnpike_http::client::{EndpointTls, Origin, backend};
+use turnpike_http::client::{Origin, backend};
 use turnpike_http::{Body, Headers, Known};
 use turnpike_model::balancer::{
-    Action, Listener, LoadBalancer, Pattern, Protocol, Request, TargetTrust, name_in_host,
+    Action, Listener, LoadBalancer, Pattern, Protocol, Request, name_in_host,
 };
 use turnpike_observe::per_thread::Local;
 
@@ -110,8 +110,8 @@ fn enter(group: &Arc<Group>, call: &mut backend::Call, protocol: Protocol) -> Lo
     if protocol != Protocol::Tcp || secure {
         if !secure {
             call.tls = None;
-        } else if group.trust() != TargetTrust::Verified {
-            call.tls = Some(EndpointTls::unverified());
+        } else if let Some(tls) = group.tls() {
+            call.tls = Some(tls);
         }
         if call.origin.secure != secure {
             call.origin = Arc::new(Origin { secure, ..Origin::clone(&call.origin) });

@@ -15,7 +15,8 @@ use super::method_override;
 use super::state::{Context, Entrance, Outcome, Routed};
 use crate::message::{Head, Refusal, Request};
 use crate::stage::{
-    BasePaths, CompiledMethod, CompiledStage, Deployed, Directory, PathParameters, Side, StageAcl,
+    BasePaths, CompiledMethod, CompiledStage, Deployed, Directory, OwnResponse, PathParameters,
+    Side, StageAcl,
 };
 use turnpike_http::Reply;
 use turnpike_mapping::parameters::{Source, Target};
@@ -203,6 +204,8 @@ fn admitting_method<'o, 'd>(
         let guard = folded.guard(candidate.method);
         // Only a method with a cost asks its backend for a response that states the units.
         candidate.method.cost.is_none()
+            // Such a route rejects nobody before it responds.
+            && !matches!(candidate.method.own_response(), Some(OwnResponse::Fixed(status, _)) if status.as_u16() >= 400)
             && candidate.parameters.is_some()
             && guard.covers_caller(own)
             && stricter().all(|it| guard.covers(folded.guard(it.method)))
@@ -287,12 +290,17 @@ pub(super) fn hide_headers(reply: &mut Reply, outcome: &Outcome) -> Result<(), R
 
 /// Gives an admitted request to the method that serves it.
 pub(super) fn hand_over(routed: &mut Routed, outcome: &mut Outcome) {
+    // Only the method that has waived its key for a preflight withholds the response's body.
+    if routed.method.api_key_required && outcome.context().key.is_none() {
+        outcome.context_mut().serving = None;
+    }
+    finish_hand_over(routed, outcome);
+}
+
+/// Like [`hand_over`], for a request that is known to have what the admitting method needs.
+pub(super) fn finish_hand_over(routed: &mut Routed, outcome: &mut Outcome) {
     let context = outcome.context_mut();
     let Some(serving) = context.serving.take() else { return };
-    // Only the method that has waived its key for a preflight withholds the response's body.
-    if routed.method.api_key_required && context.key.is_none() {
-        return;
-    }
     let (method, parameters) = Rc::unwrap_or_clone(serving);
     context.routed(&routed.request, &method, parameters);
     routed.method = method;

@@ -6,6 +6,7 @@ use http::StatusCode;
 use super::function_url;
 use super::method_override::may_be_named;
 use super::state::{Context, Located, Outcome, Routed};
+use super::transform::http_mapping;
 use crate::stage::{CompiledCors, CompiledMethod, TargetKind};
 use turnpike_http::{Body, Headers, Reply};
 use turnpike_mapping::query::Query;
@@ -29,7 +30,9 @@ pub(super) fn preflight(located: &Located, outcome: &mut Outcome) -> Option<Repl
     outcome.decided("CORS", |_| {
         "preflight request, handled by the API's CORS configuration".to_owned()
     });
-    Some(Reply { status: StatusCode::NO_CONTENT, headers: Headers::default(), body: Body::Empty })
+    let mut headers = Headers::default();
+    http_mapping::change_own_response(&mut headers, outcome.context());
+    Some(Reply { status: StatusCode::NO_CONTENT, headers, body: Body::Empty })
 }
 
 /// Returns `true` if a matching route handles preflight requests, as every route does on AWS. The

@@ -10,11 +10,12 @@ use http::{HeaderValue, StatusCode};
 
 use super::function_url;
 use super::state::Context;
+use super::transform::http_mapping;
 use super::transform::sources::Sources;
 use super::transparent;
 use crate::message::Refusal;
 use crate::stage::{CompiledGatewayResponse, TargetKind, accepted};
-use turnpike_http::{Body, FieldValue, Headers, Known, Reply};
+use turnpike_http::{Body, FieldValue, Headers, Known, Name, Reply};
 use turnpike_mapping::parameters::Source;
 use turnpike_model::rest::GatewayResponseType;
 
@@ -64,7 +65,14 @@ pub(super) fn render(refusal: &Refusal, context: &Context) -> Reply {
         return function_url::render(refusal);
     } else if context.kind.is_http() {
         let mut headers = Headers::default();
-        headers.append(Known::ContentType, FieldValue::JSON);
+        http_mapping::change_own_response(&mut headers, context);
+        headers.set(Known::ContentType, FieldValue::JSON);
+        if let Some(seconds) = refusal.wait() {
+            headers.set(
+                Name::parsed(b"Retry-After"),
+                FieldValue::trusted(itoa::Buffer::new().format(seconds)),
+            );
+        }
         let body = Bytes::from(format!("{{\"message\":{}}}", message_string(refusal)));
         return Reply { status: refusal.status, headers, body: Body::Whole(body) };
     }

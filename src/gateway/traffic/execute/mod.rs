@@ -57,6 +57,7 @@ mod transform;
 mod transparent;
 mod validation;
 
+pub mod dry_run;
 pub mod invoke;
 pub mod socket;
 pub mod try_it;
@@ -73,7 +74,7 @@ use tokio::time::Instant;
 use crate::message::{Refusal, Request};
 use crate::stage::Directory;
 use crate::usage::KeyCache;
-use access::{api_key, quota, throttle, token_holder};
+use access::{addresses, api_key, quota, throttle, token_holder};
 use backends::Backends;
 use cache::Found;
 use mapped_address::UnprovenCaller;
@@ -82,7 +83,7 @@ use monitoring::access_log::Ending;
 use monitoring::trial;
 use offload::is_overloaded;
 use state::{Admitted, Keyed, Located, Outcome, Watchlist};
-use transform::compression;
+use transform::{compression, decompression};
 use turnpike_http::grpc::has_content_type;
 use turnpike_http::server::Proxied;
 use turnpike_http::{Body, Known, Presence, Reply};
@@ -314,24 +315,29 @@ impl Execute {
         if !outcome.is_copy {
             endpoint::of_methods(&located)?;
             self.monitor.begin(outcome);
-            if let Some(rest) = web_acl::begin(&self.directory, &mut located, outcome)? {
+            let unfinished = web_acl::begin(&self.directory, &mut located, outcome)?;
+            if let Some(gates) = addresses::of_service(&located) {
+                Box::pin(addresses::pass(gates, &located.request)).await?;
+            }
+            if let Some(rest) = unfinished {
                 Box::pin(web_acl::inspect_rest(&mut located, rest, backends, outcome)).await?;
             }
             host::replace_foreign(&self.directory, &mut located, outcome);
             if located.request.headers.has(Known::ContentEncoding) {
-                compression::inflate(&mut located, &backends.memory, backends.limits.body).await?;
+                decompression::inflate(&mut located, &backends.memory, backends.limits.body)
+                    .await?;
             }
             if located.stage.canary.is_some() {
-                self.mirror(&mut located, outcome);
-            }
-            if located.stage.needs_caller() {
-                located = Box::pin(caller_side::choose(located, backends, outcome)).await?;
+                located = Box::pin(self.enter_rollout(located, outcome)).await?;
             }
         }
         if let Some(reply) = cors::preflight(&located, outcome) {
             return Ok(reply);
         }
-        let routed = route::find(located, outcome)?;
+        let mut routed = route::find(located, outcome)?;
+        if routed.method.rules().is_some() {
+            Box::pin(addresses::check_route(&mut routed, outcome)).await?;
+        }
         if throttle::precedes_authorization(&routed.method) && !outcome.is_copy {
             throttle::pass_stage(&routed.method, outcome).await?;
         }
@@ -355,9 +361,7 @@ impl Execute {
                 false => perform(admitted, backends, outcome).await,
                 true => self.perform_watched(admitted, outcome).await,
             };
-            if outcome.was_cached.is_some() {
-                cache::fall_back(&mut result, outcome);
-            }
+            cache::fall_back(&mut result, outcome);
             result?
         };
         method_response::complete(&mut reply, outcome)?;
@@ -382,12 +386,21 @@ impl Execute {
         }
     }
 
-    /// Starts the task that runs a request's copy, if a rollout mirrors the request.
-    #[cold]
-    fn mirror(self: &Rc<Self>, located: &mut Located, outcome: &Outcome) {
-        let Some(job) = mirror::select(located, outcome) else { return };
-        let this = Rc::clone(self);
-        tokio::task::spawn_local(async move { job.run(&this).await });
+    /// Starts the task that runs a request's copy if a rollout mirrors the request, and chooses its side
+    /// if that depends on the caller.
+    async fn enter_rollout(
+        self: &Rc<Self>,
+        mut located: Located,
+        outcome: &mut Outcome,
+    ) -> Result<Located, Refusal> {
+        if let Some(job) = mirror::select(&mut located, outcome) {
+            let this = Rc::clone(self);
+            tokio::task::spawn_local(async move { job.run(&this).await });
+        }
+        match located.stage.needs_caller() {
+            true => Box::pin(caller_side::choose(located, &self.backends, outcome)).await,
+            false => Ok(located),
+        }
     }
 }
 

@@ -17,7 +17,7 @@ use super::method_override::{self, FieldScanner};
 use super::monitoring::{sampled_request, trial};
 use super::offload;
 use super::state::{Form, Located, Outcome};
-use super::transform::compression;
+use super::transform::decompression;
 use super::transform::inspected_body::{InspectedBody, codings};
 use crate::message::{Peer, Refusal};
 use crate::stage::{CompiledStage, Directory, SharedAcl, StageAcl};
@@ -117,7 +117,7 @@ async fn finish(
         return Ok(());
     }
     let scanner = override_scanner(located);
-    compression::inflate(located, &backends.memory, backends.limits.body).await?;
+    decompression::inflate(located, &backends.memory, backends.limits.body).await?;
     let limit =
         located.stage.web_acls[*at].shared.compiled.as_ref().map_or(0, |acl| acl.body_limit);
     let call = outcome.context().grpc.clone();

@@ -27,6 +27,7 @@ struct Origin {
     custom: Option<Arc<CustomResponse>>,
     body_limit: Option<u64>,
     is_stalled_upload: bool,
+    wait: Option<u64>,
 }
 
 /// What a refusal says: the response for the caller, and the reason for logs.
@@ -252,6 +253,17 @@ impl Refusal {
             reason: reason.into(),
             validation: None,
         })
+    }
+
+    /// Tells the caller after how many seconds to try again.
+    pub(crate) fn retry_after(mut self, seconds: u64) -> Self {
+        self.0.1.wait = Some(seconds);
+        self
+    }
+
+    /// The seconds from [`Self::retry_after`].
+    pub(crate) fn wait(&self) -> Option<u64> {
+        self.0.1.wait
     }
 
     /// A URL over the limit: 414.

@@ -20,7 +20,7 @@ use turnpike_catalog::{Catalog, Charge, Documents, EncodedIdentity, keys, stage_
 use turnpike_http::client::{Identity, Upstream};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
 use turnpike_model::rest::{Flushes, STICKY_TAG};
-use turnpike_model::service::Firewall;
+use turnpike_model::service::DeployedApi;
 
 /// A compiled stage, the size of its snapshots in bytes, and the pools of its service.
 type Compiled = (CompiledStage, usize, Vec<PoolClaim>);
@@ -62,10 +62,11 @@ pub(super) struct StageActor {
     charge: Option<Charge>,
 }
 
-/// Compiles the stage as the catalog has it now.
+/// Compiles the stage as a catalog has it. A service is returned instead of published, so that the
+/// supervisor can switch it together with others.
 #[derive(Message)]
-#[rtype(result = "()")]
-pub(super) struct Compile;
+#[rtype(result = "Option<Arc<CompiledStage>>")]
+pub(super) struct Compile(pub(super) Catalog);
 
 /// Flushes the stage's caches, if the catalog says so.
 #[derive(Message)]
@@ -102,15 +103,15 @@ impl StageActor {
 
     /// Compiles the stage of an API of either version. None if the stage was deleted meanwhile, or
     /// has no deployment.
-    fn compile(&mut self) -> Result<Option<Compiled>, turnpike_catalog::Error> {
+    fn compile(&mut self, catalog: &Catalog) -> Result<Option<Compiled>, turnpike_catalog::Error> {
         self.carried_over.begin();
         let key = keys::api_stage(&self.api, &self.stage);
-        let mut compiled = match self.catalog.read(|documents| documents.exists(&key)) {
-            true => self.compile_routes()?,
-            false => self.compile_methods()?,
+        let mut compiled = match catalog.read(|documents| documents.exists(&key)) {
+            true => self.compile_routes(catalog)?,
+            false => self.compile_methods(catalog)?,
         };
         if let Some((stage, ..)) = &mut compiled {
-            stage.api_tags = ApiTags::read(&self.catalog, &stage.api)?;
+            stage.api_tags = ApiTags::read(catalog, &stage.api)?;
             stage.stream_lifetime = stage.stream_lifetime.or(stage.api_tags.stream_lifetime);
             stage.web_acls.extend(self.parts.web_acls.of_stage(&stage.api, &stage.name));
         }
@@ -118,9 +119,12 @@ impl StageActor {
     }
 
     /// Reads stage and deployments of an HTTP or a WebSocket API, as of one commit.
-    fn compile_routes(&mut self) -> Result<Option<Compiled>, turnpike_catalog::Error> {
+    fn compile_routes(
+        &mut self,
+        catalog: &Catalog,
+    ) -> Result<Option<Compiled>, turnpike_catalog::Error> {
         let api = &self.api;
-        let found = self.catalog.read(|documents| {
+        let found = catalog.read(|documents| {
             let Some(stage) = documents.get(&keys::api_stage(api, &self.stage))? else {
                 return Ok(None);
             };
@@ -146,9 +150,9 @@ impl StageActor {
             stage: &stage,
             base,
             canary: canary.map(|(_, snapshot)| snapshot),
-            secrets: self.catalog.backend_secrets(api, &stage.name)?,
+            secrets: catalog.backend_secrets(api, &stage.name)?,
             upstream: &self.upstream,
-            identity: self.identity(certificate.as_ref())?,
+            identity: self.identity(catalog, certificate.as_ref())?,
             certificate: certificate.as_ref().map(EncodedIdentity::revisions),
         };
         let sides = Sides::new(&sources.base, sources.canary.as_ref(), stage.service.is_some())?;
@@ -156,32 +160,35 @@ impl StageActor {
         for (side, own) in
             stage.service.iter().flat_map(|it| [(Side::Canary, it), (Side::Base, it)])
         {
-            let deployed = sides.get(side)?;
-            let Some(service) = &deployed.service else { continue };
+            let DeployedApi { snapshot, service: Some(service) } = sides.get(side)? else {
+                continue;
+            };
             cache = service.cache.clone().or(cache);
-            let balancers = self.parts.balancers.iter();
-            pools.extend(
-                balancers.flat_map(|all| service.pools.keys().filter_map(|it| all.claim(it))),
-            );
+            let claim = |pool| self.parts.balancers.as_ref()?.claim(pool, &sources.secrets);
+            pools.extend(service.pools.values().filter_map(claim));
             // Both sides have the same firewall.
-            firewall = (side == Side::Base && service.firewall != Firewall::default()).then(|| {
-                let api = &deployed.snapshot.api;
-                firewall::web_acl(&service.firewall, api, &deployment, &own.firewall_arn)
-            });
+            if side == Side::Base {
+                firewall =
+                    firewall::web_acl(service, &snapshot.api, &deployment, &own.firewall_arn);
+            }
         }
         self.carried_over.prepare(cache.map(|cache| cache.size), flushes);
         let mut compiled =
             CompiledStage::of_routes(&sources, &sides, &deployment, &mut self.carried_over)?;
         compiled.web_acls.extend(firewall.map(|it| self.parts.web_acls.unstored(it)));
+        compiled.only_hosts.extend(stage.service.iter().flat_map(|it| it.only_hosts.clone()));
         Ok(Some((compiled, sources.size(), pools)))
     }
 
     /// Reads stage and deployments of a REST API, as of one commit.
-    fn compile_methods(&mut self) -> Result<Option<Compiled>, turnpike_catalog::Error> {
+    fn compile_methods(
+        &mut self,
+        catalog: &Catalog,
+    ) -> Result<Option<Compiled>, turnpike_catalog::Error> {
         let api = &self.api;
         // Only bytes are copied under the catalog's lock. Parsing a deployment takes long, and
         // comes afterwards.
-        let found = self.catalog.read(|documents| {
+        let found = catalog.read(|documents| {
             let Some(stage) = documents.get(&keys::stage(api, &self.stage))? else {
                 return Ok(None);
             };
@@ -205,7 +212,7 @@ impl StageActor {
             canary,
             secrets: Default::default(),
             upstream: &self.upstream,
-            identity: self.identity(certificate.as_ref())?,
+            identity: self.identity(catalog, certificate.as_ref())?,
             certificate: certificate.as_ref().map(EncodedIdentity::revisions),
         };
         Ok(Some((
@@ -218,11 +225,11 @@ impl StageActor {
     /// The client certificate that backends get from this stage.
     fn identity(
         &self,
+        catalog: &Catalog,
         picked: Option<&EncodedIdentity>,
     ) -> Result<Option<Identity>, turnpike_catalog::Error> {
         let Some(picked) = picked else { return Ok(None) };
-        let identity =
-            picked.open(&self.catalog)?.and_then(|it| Identity::read(&it.chain, &it.key));
+        let identity = picked.open(catalog)?.and_then(|it| Identity::read(&it.chain, &it.key));
         if identity.is_none() {
             let (api, stage) = (&self.api, &self.stage);
             tracing::error!(
@@ -252,16 +259,20 @@ impl Actor for StageActor {
 }
 
 impl Handler<Compile> for StageActor {
-    type Result = ();
+    type Result = Option<Arc<CompiledStage>>;
 
-    fn handle(&mut self, _: Compile, context: &mut Self::Context) {
-        match self.compile() {
+    fn handle(&mut self, Compile(catalog): Compile, context: &mut Self::Context) -> Self::Result {
+        let mut service = None;
+        match self.compile(&catalog) {
             Ok(Some((compiled, size, pools))) => {
                 let canary =
                     compiled.canary.as_ref().map_or(0, |_| compiled.deployed(Side::Canary).size);
                 let methods = compiled.base.size + canary;
                 self.charge = Some(self.catalog.charge(stage_memory(methods, size)));
-                self.slot.store(Some(Arc::new(compiled)));
+                match compiled.base.service {
+                    Some(_) => service = Some(Arc::new(compiled)),
+                    None => self.slot.store(Some(Arc::new(compiled))),
+                }
                 self.pools = pools;
             }
             Ok(None) => {
@@ -274,7 +285,7 @@ impl Handler<Compile> for StageActor {
                     %api, %stage, %error,
                     "failed to compile a stage; its previous configuration stays in use"
                 );
-                return;
+                return None;
             }
         }
         // Dropping thousands of methods takes a while, which neither requests nor the next change
@@ -282,6 +293,7 @@ impl Handler<Compile> for StageActor {
         let unused = self.carried_over.take_unused();
         let dropped = tokio::task::spawn_blocking(move || drop(unused)).into_actor(self);
         context.spawn(dropped.map(|_, actor, _| actor.carried_over.drop_unused()));
+        service
     }
 }
 

@@ -3,6 +3,7 @@
 use std::collections::HashSet;
 use std::hash::BuildHasher;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 
 use arc_swap::{ArcSwap, ArcSwapOption};
 use foldhash::fast::FixedState;
@@ -26,6 +27,8 @@ pub struct Directory {
     /// All HTTP APIs, with or without stages.
     http_apis: Arc<Shards<ApiId, ()>>,
     names: DomainNames,
+    /// Twice the number of switches, which is odd during one, and the lock that a switch holds.
+    switches: Arc<(AtomicU64, Mutex<()>)>,
     pub(super) exported: Arc<Mutex<Exported>>,
 }
 
@@ -81,6 +84,32 @@ impl Directory {
     /// Like [`find`](Self::find), for a request on this thread.
     pub(crate) fn find_locally(&self, api: &str, stage: &str) -> Option<Local<CompiledStage>> {
         self.stages.0[shard_of(api)].load().get(&key_of(api, stage))?.load().as_ref().map(Local::of)
+    }
+
+    /// Returns a number for [`has_switched`](Self::has_switched), after a running switch has ended.
+    #[inline]
+    pub(crate) fn switches(&self) -> u64 {
+        let count = self.switches.0.load(SeqCst);
+        if count % 2 == 1 {
+            let _ended = self.switches.1.lock();
+            return self.switches.0.load(SeqCst);
+        }
+        count
+    }
+
+    /// Whether the look-ups since [`switches`](Self::switches) may have seen parts of two commits.
+    #[inline]
+    pub(crate) fn has_switched(&self, since: u64) -> bool {
+        self.switches.0.load(SeqCst) != since
+    }
+
+    /// Makes changes that requests must see together. Requests wait meanwhile, so it has to be quick.
+    pub(super) fn switch<T>(&self, change: impl FnOnce() -> T) -> T {
+        let _running = self.switches.1.lock();
+        self.switches.0.fetch_add(1, SeqCst);
+        let replaced = change();
+        self.switches.0.fetch_add(1, SeqCst);
+        replaced
     }
 
     /// The slot that follows a stage. After the stage's deletion, it stays empty.

@@ -66,8 +66,12 @@ pub struct BasePaths {
     rules: RoutingRules,
     /// By base path, which may be empty.
     targets: Table<String, Target>,
-    /// The lengths of all base paths in bytes, longest first, if one has several segments.
+    /// The highest number of segments of a base path.
+    depth: usize,
+    /// The lengths in bytes of the base paths that also match the start of a segment, longest first.
     lengths: Box<[usize]>,
+    /// All base paths but the empty one, by their lengths and in lowercase.
+    folded: BTreeMap<usize, Table<String, Vec<String>>>,
     /// Whether a base path has capital letters.
     has_capitals: bool,
 }
@@ -76,6 +80,8 @@ pub struct BasePaths {
 struct Target {
     api: ApiId,
     stage: Option<StageName>,
+    /// Whether its base path matches only whole segments.
+    is_whole: bool,
 }
 
 /// Where a path of a domain name leads.
@@ -184,11 +190,17 @@ impl DomainNames {
         all.into_iter().flatten().filter_map(prefix).collect()
     }
 
-    /// Replaces the mappings of the name with this label; none removes it. Only called by the supervisor.
-    pub(super) fn publish(&self, name: &str, base_paths: Option<BasePaths>) {
-        let mut hosts = Hosts::clone(&self.hosts.load());
-        hosts.set(name, base_paths);
-        self.store(hosts);
+    /// Returns the step that replaces the mappings of the names with these labels; none removes a name.
+    /// Only called by the supervisor.
+    pub(super) fn prepare(
+        &self,
+        changed: impl IntoIterator<Item = (String, Option<BasePaths>)>,
+    ) -> impl FnOnce() {
+        let mut hosts = None;
+        for (name, base_paths) in changed {
+            hosts.get_or_insert_with(|| Hosts::clone(&self.hosts.load())).set(&name, base_paths);
+        }
+        move || hosts.into_iter().for_each(|it| self.store(it))
     }
 
     /// Replaces all names.
@@ -283,10 +295,11 @@ impl Hosts {
 }
 
 impl BasePaths {
-    /// The mappings and rules of a domain name, as far as its routing mode uses them.
+    /// The mappings and rules of a domain name, as far as its routing mode uses them. Each mapping comes
+    /// with whether its API is transparent.
     pub(super) fn new(
         domain: &DomainName,
-        mut mappings: Vec<BasePathMapping>,
+        mut mappings: Vec<(BasePathMapping, bool)>,
         mut rules: Vec<RoutingRule>,
         private: Option<PrivateAccess>,
     ) -> Self {
@@ -295,20 +308,37 @@ impl BasePaths {
             RoutingMode::RoutingRuleOnly => mappings.clear(),
             RoutingMode::RoutingRuleThenBasePathMapping => {}
         }
-        let target = |it: BasePathMapping| (it.base_path, Target { api: it.api, stage: it.stage });
-        let targets = mappings.into_iter().map(target).collect();
-        let mut paths = Self {
+        let target = |(it, is_whole): (BasePathMapping, bool)| {
+            (it.base_path, Target { api: it.api, stage: it.stage, is_whole })
+        };
+        let paths = Self {
             private,
             needs_certificate: domain.mutual_tls.is_some(),
             is_strict: domain.endpoint_access_mode == Some(EndpointAccessMode::Strict),
             rules: RoutingRules::new(rules),
-            lengths: lengths(&targets),
-            targets,
-            has_capitals: false,
+            targets: mappings.into_iter().map(target).collect(),
+            ..Self::default()
         };
-        let has_capitals = paths.all().any(|it| it.bytes().any(|byte| byte.is_ascii_uppercase()));
-        paths.has_capitals = has_capitals;
-        paths
+        paths.indexed()
+    }
+
+    /// Adds the indexes by which a request does not depend on the number of base paths.
+    fn indexed(mut self) -> Self {
+        let mapped = || self.targets.iter().filter(|it| !it.0.is_empty());
+        self.depth = mapped().map(|it| it.0.split('/').count()).max().unwrap_or(0);
+        let lengths = mapped().filter(|it| self.depth > 1 && !it.1.is_whole).map(|it| it.0.len());
+        self.lengths = BTreeSet::from_iter(lengths).into_iter().rev().collect();
+        for base in mapped().map(|it| it.0.as_str()).chain(self.rules.all_base_paths()) {
+            let folded = base.to_ascii_lowercase();
+            self.has_capitals |= folded != base;
+            self.folded
+                .entry(base.len())
+                .or_default()
+                .entry(folded)
+                .or_default()
+                .push(base.to_owned());
+        }
+        self
     }
 
     /// A domain name without mappings.
@@ -334,7 +364,7 @@ impl BasePaths {
 
     /// Whether a base path has several segments.
     pub fn has_levels(&self) -> bool {
-        !self.lengths.is_empty()
+        self.depth > 1
     }
 
     /// Where a request leads: by the first rule that matches it, or else by a mapping.
@@ -353,7 +383,7 @@ impl BasePaths {
         let has_capitals = self.has_capitals || sent.bytes().any(|it| it.is_ascii_uppercase());
         let has_one_reading =
             || readings::is_regular(sent) && readings::without_suffix(sent).is_none();
-        if self.all().next().is_none() || (!has_capitals && has_one_reading()) {
+        if self.folded.is_empty() || (!has_capitals && has_one_reading()) {
             return Some(found);
         }
         let spellings = readings::all(sent)?;
@@ -361,26 +391,23 @@ impl BasePaths {
         let shortened = spellings().filter_map(readings::without_suffix);
         for reading in spellings().chain(shortened.filter(|_| may_have_suffix())) {
             let path = reading.trim_start_matches('/');
-            let start = |base: &str| path.get(..base.len());
-            // A name that has both spellings of a base path tells them apart.
-            let respelled = self.all().filter(|base| {
-                start(base).is_some_and(|it| {
-                    it.eq_ignore_ascii_case(base) && self.all().all(|known| known != it)
-                })
-            });
-            let respelled = respelled.map(|base| [base, &path[base.len()..]].concat());
+            let folded = path.to_ascii_lowercase();
+            let respelled =
+                self.folded.iter().filter(|_| self.has_capitals || folded != path).filter_map(
+                    |(length, bases)| {
+                        // A name that has both spellings of a base path tells them apart.
+                        bases
+                            .get(folded.get(..*length)?)
+                            .filter(|all| all.iter().all(|it| !path.starts_with(it)))
+                    },
+                );
+            let respelled = respelled.flatten().map(|base| base.clone() + &path[base.len()..]);
             for path in respelled.chain([reading.to_owned()]) {
                 let destination = self.route_path(head, &path);
                 found.extend(destination.map(|it| (it.api.to_owned(), it.stage.to_owned())));
             }
         }
         Some(found)
-    }
-
-    /// All base paths but the empty one.
-    fn all(&self) -> impl Iterator<Item = &str> {
-        let mapped = self.targets.keys().map(String::as_str).filter(|it| !it.is_empty());
-        mapped.chain(self.rules.all_base_paths())
     }
 
     fn route_path<'a>(&'a self, head: &Head, path: &'a str) -> Option<Destination<'a>> {
@@ -418,27 +445,31 @@ impl BasePaths {
         Some(Destination { api: target.api.as_str(), stage, path })
     }
 
-    /// The mapping with a base path that covers a path, and the rest of the path. As at AWS, whole
-    /// segments are compared only while no base path has several.
+    /// The mapping with a base path that covers a path, and the rest of the path. As at AWS, a base path
+    /// also matches the start of a segment if any has several segments, unless its API is transparent.
     fn longest<'a>(&'a self, path: &'a str) -> Option<((&'a String, &'a Target), &'a str)> {
-        if !self.has_levels() {
-            let (base, rest) = Some(first_segment(path)).filter(|(base, _)| !base.is_empty())?;
-            let base = percent_decode_str(base).decode_utf8_lossy();
-            return Some((self.targets.get_key_value(&*base)?, rest));
+        let (path, mut longest, mut end) = (path.trim_start_matches('/'), None, 0);
+        for (slashes, segment) in path.split('/').take(self.depth).enumerate() {
+            end += usize::from(slashes > 0) + segment.len();
+            let base = percent_decode_str(&path[..end]).decode_utf8_lossy();
+            let found = self.targets.get_key_value(&*base).filter(|_| !segment.is_empty());
+            // An escaped slash separates no segments.
+            if let Some(found) =
+                found.filter(|it| it.0.len() == end || it.0.matches('/').count() == slashes)
+            {
+                longest = Some((found, &path[end..]));
+            }
         }
-        self.lengths.iter().find_map(|length| {
+        let longer = self
+            .lengths
+            .iter()
+            .take_while(|length| longest.is_none_or(|((base, _), _)| base.len() < **length));
+        let mut within = longer.filter_map(|length| {
             let (base, rest) = split_decoded(path, *length)?;
-            Some((self.targets.get_key_value(&*base)?, rest))
-        })
+            Some((self.targets.get_key_value(&*base).filter(|it| !it.1.is_whole)?, rest))
+        });
+        within.next().or(longest)
     }
-}
-
-fn lengths(targets: &Table<String, Target>) -> Box<[usize]> {
-    if !targets.keys().any(|base_path| base_path.contains('/')) {
-        return Box::default();
-    }
-    let lengths: BTreeSet<usize> = targets.keys().map(String::len).collect();
-    lengths.into_iter().rev().filter(|length| *length > 0).collect()
 }
 
 #[cfg(test)]
@@ -448,10 +479,13 @@ mod tests {
     fn base_paths(mappings: &[(&str, Option<&str>)]) -> BasePaths {
         let target = |(base_path, stage): &(&str, Option<&str>)| {
             let api = ApiId::new(format!("api-{base_path}"));
-            ((*base_path).to_owned(), Target { api, stage: stage.map(StageName::new) })
+            (
+                (*base_path).to_owned(),
+                Target { api, stage: stage.map(StageName::new), is_whole: *stage == Some("live") },
+            )
         };
-        let targets = mappings.iter().map(target).collect();
-        BasePaths { lengths: lengths(&targets), targets, ..BasePaths::default() }
+        BasePaths { targets: mappings.iter().map(target).collect(), ..BasePaths::default() }
+            .indexed()
     }
 
     #[test]
@@ -462,6 +496,8 @@ mod tests {
             ("free", None),
             ("orders/shop", Some("shop")),
             ("a'b", Some("odd")),
+            ("users", Some("live")),
+            ("users/v2", Some("live")),
         ]);
         for (path, expected) in [
             ("/v1/pets", ("api-v1", "prod", "/pets")),
@@ -478,6 +514,11 @@ mod tests {
             ("/orders/shop/5", ("api-orders/shop", "shop", "/5")),
             ("/orders/5", ("api-", "root", "/orders/5")),
             ("/a%27b/c", ("api-a'b", "odd", "/c")),
+            ("/users/v2/1", ("api-users/v2", "live", "/1")),
+            ("/users/v%32", ("api-users/v2", "live", "")),
+            ("/users/v21", ("api-users", "live", "/v21")),
+            ("/users%2Fv2", ("api-", "root", "/users%2Fv2")),
+            ("/usersx", ("api-", "root", "/usersx")),
         ] {
             let (api, stage, path_within) = expected;
             assert_eq!(
@@ -530,9 +571,9 @@ mod tests {
         ] {
             assert_eq!(found(host).as_deref(), expected, "{host}");
         }
-        names.publish("a.example.com", None);
+        names.prepare([("a.example.com".to_owned(), None)])();
         assert_eq!(found("a.example.com").as_deref(), Some("wild"));
-        names.publish("*.example.com", None);
+        names.prepare([("*.example.com".to_owned(), None)])();
         assert_eq!(found("a.example.com"), None);
     }
 }

@@ -7,18 +7,21 @@ use serde_json::{Value, json};
 
 use turnpike_model::http::Api;
 use turnpike_model::id::DeploymentId;
-use turnpike_model::service::{AttackRules, Firewall};
+use turnpike_model::service::{AttackRules, Firewall, Service};
 use turnpike_model::waf::{Edition, Kind, Referenced, Resource};
 use turnpike_waf::{ATTACK_GROUPS, Version, attack_rules};
 
-/// The web ACL of a service's deployment, and its IP sets.
+/// The web ACL of a service's deployment, and its IP sets, if it needs one. It lacks the limits of addresses.
 pub(super) fn web_acl(
-    firewall: &Firewall,
+    service: &Service,
     api: &Api,
     deployment: &DeploymentId,
     arn: &str,
-) -> (Resource, Referenced) {
-    let Firewall { allow, deny, per_address, attacks } = firewall;
+) -> Option<(Resource, Referenced)> {
+    let Firewall { allow, deny, attacks, per_address: _ } = &service.outer_firewall();
+    if allow.is_none() && deny.is_empty() && attacks.is_none() {
+        return None;
+    }
     let (mut rules, mut sets) = (Vec::new(), Referenced::new());
     let mut add = |name: &str, action: (&str, Value), statement: Value| {
         rules.push(json!({
@@ -40,15 +43,6 @@ pub(super) fn web_acl(
             json!({"NotStatement": {"Statement": listed("allow", allow, &mut sets)}}),
         );
     }
-    for (limit, window) in per_address {
-        let action = json!({"Block": {"CustomResponse": {"ResponseCode": 429}}});
-        let rate = json!({"Limit": limit, "EvaluationWindowSec": window, "AggregateKeyType": "IP"});
-        add(
-            &format!("per-address-{limit}-{window}"),
-            ("Action", action),
-            json!({"RateBasedStatement": rate}),
-        );
-    }
     for (attacks, group) in attacks.iter().flat_map(|it| ATTACK_GROUPS.map(|group| (it, group))) {
         let counted = attack_rules(group)
             .filter(|it| AttackRules::TOO_STRICT.contains(it) || attacks.except.contains(*it));
@@ -61,10 +55,9 @@ pub(super) fn web_acl(
         add(&name, ("OverrideAction", action), json!({"ManagedRuleGroupStatement": statement}));
     }
     let definition = json!({"DefaultAction": {"Allow": {}}, "VisibilityConfig": visibility(&api.name), "Rules": rules});
-    // The counters of addresses belong to the ID, so they outlast a deployment.
     let (id, lock_token) = (api.id.to_string(), Firewall::token(&api.id, deployment));
     let acl = Resource { id, lock_token, ..resource(Kind::WebAcl, &api.name, arn, definition) };
-    (acl.with_edition(Some(Edition { signatures: Version::LATEST, has_geo: false })), sets)
+    Some((acl.with_edition(Some(Edition { signatures: Version::LATEST, has_geo: false })), sets))
 }
 
 fn resource(kind: Kind, name: &str, arn: &str, definition: Value) -> Resource {

@@ -24,6 +24,7 @@ mod stage_acl;
 mod supervisor;
 mod throttle;
 mod throttles;
+mod unstored;
 mod web_acls;
 
 #[cfg(test)]
@@ -39,7 +40,7 @@ pub(crate) use cache::CostStatement;
 pub use cache::{CachePolicy, CachedResponse, KeyExtent, MAX_CACHED_BODY, Variant};
 pub use canary::{Side, Split};
 pub use coalescing_cache::{CoalescingCache, Lookup, Reservation, Weighed, cache_key};
-pub(crate) use compiled::{BackendCredential, CompiledCost};
+pub(crate) use compiled::{BackendCredential, CompiledCost, OwnResponse, RouteRules};
 pub use compiled::{
     BinaryTypes, BodyModel, CONNECT, Chosen, CompiledAuthorizer, CompiledAws, CompiledCall,
     CompiledCanary, CompiledCors, CompiledGatewayResponse, CompiledHttp, CompiledIntegration,

@@ -1,8 +1,8 @@
 //! Finds the method for a path and a verb, with API Gateway's precedence.
 //!
 //! The match is over path *and* verb together: a more specific resource that lacks the verb does
-//! not hide a less specific one that has it. On each level a literal segment beats `{name}`, which
-//! beats `{name+}`. Within a resource a specific verb beats `ANY`.
+//! not hide a less specific one that has it. On each level a literal segment beats `{name}:suffix`,
+//! then come `{name}` and `{name+}`. Within a resource a specific verb beats `ANY`.
 
 use super::Table;
 use turnpike_model::rest::{PathPart, Verb};
@@ -21,6 +21,8 @@ pub struct Router<T> {
 #[derive(Debug)]
 struct Node<T> {
     literals: Table<String, Node<T>>,
+    /// The variables that a suffix follows, each with that suffix. The longest comes first.
+    suffixed: Vec<(String, (String, Node<T>))>,
     variable: Option<Box<(String, Node<T>)>>,
     greedy: Option<Box<(String, Methods<T>)>>,
     methods: Methods<T>,
@@ -48,7 +50,13 @@ impl<T> Default for Router<T> {
 
 impl<T> Default for Node<T> {
     fn default() -> Self {
-        Self { literals: Table::default(), variable: None, greedy: None, methods: Vec::new() }
+        Self {
+            literals: Table::default(),
+            suffixed: Vec::new(),
+            variable: None,
+            greedy: None,
+            methods: Vec::new(),
+        }
     }
 }
 
@@ -65,6 +73,7 @@ impl<T> Router<T> {
             let greedy = node.greedy.iter().flat_map(|it| &it.1);
             all.extend(node.methods.iter().chain(greedy).map(|(_, method)| method));
             nodes.extend(node.literals.values().chain(node.variable.iter().map(|it| &it.1)));
+            nodes.extend(node.suffixed.iter().map(|(_, it)| &it.1));
         }
         all
     }
@@ -74,6 +83,18 @@ impl<T> Router<T> {
         let mut node = &mut self.root;
         for part in path.split('/').filter(|part| !part.is_empty()) {
             node = match PathPart::parse(part) {
+                PathPart::Literal(_) if let Some((name, suffix)) = PathPart::suffixed(part) => {
+                    let at =
+                        node.suffixed.iter().position(|it| it.0 == suffix).unwrap_or_else(|| {
+                            let at = node.suffixed.partition_point(|it| it.0.len() > suffix.len());
+                            node.suffixed.insert(
+                                at,
+                                (suffix.to_owned(), (name.to_owned(), Node::default())),
+                            );
+                            at
+                        });
+                    &mut node.suffixed[at].1.1
+                }
                 PathPart::Literal(text) => node.literals.entry(text.to_owned()).or_default(),
                 PathPart::Variable(name) => {
                     &mut node
@@ -99,6 +120,9 @@ impl<T> Router<T> {
         let mut methods = &node.methods;
         for part in path.split('/').filter(|part| !part.is_empty()) {
             node = match PathPart::parse(part) {
+                PathPart::Literal(_) if let Some((_, suffix)) = PathPart::suffixed(part) => {
+                    &node.suffixed.iter().find(|it| it.0 == suffix)?.1.1
+                }
                 PathPart::Literal(text) => node.literals.get(text)?,
                 PathPart::Variable(_) => &node.variable.as_ref()?.1,
                 PathPart::Greedy(_) => {
@@ -163,6 +187,14 @@ impl<T> Node<T> {
             self.literals.get(segment).and_then(|node| node.find(after, verb, is_known, parameters))
         {
             return Some(found);
+        }
+        for (suffix, (name, node)) in &self.suffixed {
+            if let Some(value) = segment.strip_suffix(suffix).filter(|it| !it.is_empty())
+                && let Some(found) = node.find(after, verb, is_known, parameters)
+            {
+                parameters.push((name.clone(), value.to_owned()));
+                return Some(found);
+            }
         }
         if let Some((name, node)) = self.variable.as_deref()
             && !segment.is_empty()
@@ -259,6 +291,11 @@ mod tests {
             ("GET", "/foo/x/baz"),
             Some(("GET /foo/{a}/baz", &[("a", "x")])),
         );
+        let api = [("/{a}", GET), ("/{a}.gz", GET), ("/{a}.tar.gz", GET), ("/b.gz", GET)];
+        check(&api, ("GET", "/c.tar.gz"), Some(("GET /{a}.tar.gz", &[("a", "c")])));
+        check(&api, ("GET", "/c.gz"), Some(("GET /{a}.gz", &[("a", "c")])));
+        check(&api, ("GET", "/b.gz"), Some(("GET /b.gz", &[])));
+        check(&api, ("GET", "/.gz"), Some(("GET /{a}", &[("a", ".gz")])));
         check(&[("/{proxy+}", GET)], ("GET", "/"), None);
         check(&[("/", GET)], ("GET", "/"), Some(("GET /", &[])));
         check(&[("/", GET)], ("GET", ""), Some(("GET /", &[])));

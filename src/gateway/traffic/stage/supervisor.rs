@@ -2,19 +2,21 @@
 //! domain names are so small that they are published here, without an actor.
 //!
 //! A commit is reported as processed only when every actor that it concerns has published. That is
-//! what makes "deployed" mean "served by every node".
+//! what makes "deployed" mean "served by every node". Services and domain names are published in one
+//! switch, so that a path can move from one service to another without a gap.
 
 use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
 
 use actix::{Actor, Addr, ArbiterHandle};
 use futures_util::StreamExt;
-use futures_util::future::ready;
 use futures_util::stream;
 use tokio::sync::watch;
-use turnpike_cluster::{Changed, WatchError};
+use turnpike_cluster::{Watch, WatchError};
 
 use super::actor::{Close, Compile, Flush, StageActor, StageParts};
 use super::api_tags::ApiTags;
+use super::compiled::CompiledStage;
 use super::directory::Directory;
 use super::domain_names::BasePaths;
 use super::private_access::PrivateAccess;
@@ -28,6 +30,17 @@ use turnpike_observe::metrics;
 
 /// Maximum number of stages that are compiled at the same time.
 const MAX_COMPILATIONS: usize = 64;
+
+type Stage = (ApiId, StageName);
+
+/// What some commits have changed.
+#[derive(Default)]
+struct Outdated {
+    stages: BTreeSet<Stage>,
+    deleted: BTreeSet<Stage>,
+    /// The labels of domain names.
+    names: BTreeSet<String>,
+}
 
 /// Starts and ends the stage actors of this node.
 pub struct StageSupervisor {
@@ -84,8 +97,8 @@ impl StageSupervisor {
             self.report(index);
             let mut changes = self.catalog.watch(index);
             loop {
-                match changes.next().await {
-                    Ok(changed) => self.follow(&changed).await,
+                match self.follow(&mut changes).await {
+                    Ok(()) => {}
                     Err(WatchError::Lagged { .. }) => break,
                     Err(WatchError::Stopped) => return,
                 }
@@ -94,35 +107,22 @@ impl StageSupervisor {
         }
     }
 
-    /// Brings everything up to date that a commit has changed.
-    async fn follow(&mut self, changed: &Changed) {
-        let (usage, others): (Vec<&str>, Vec<&str>) =
-            changed.keys.iter().map(|key| &*key.key).partition(|key| keys::is_usage(key));
+    /// Brings everything up to date that the next commit has changed.
+    async fn follow(&mut self, changes: &mut Watch) -> Result<(), WatchError> {
+        let (mut commits, mut catalog) = (vec![changes.next().await?], self.catalog.clone());
+        // The catalog may be ahead. Services are read from a copy, with all the commits that it has.
+        if commits[0].keys.iter().any(|it| concerns_services(&it.key)) {
+            catalog = catalog.fork();
+            commits.extend(changes.until(catalog.read(|it| it.index())).await?);
+        }
+        let changed = commits.iter().flat_map(|it| &*it.keys).map(|it| &*it.key);
+        let (usage, others): (Vec<&str>, Vec<&str>) = changed.partition(|key| keys::is_usage(key));
+        let mut outdated = Outdated::default();
         if others.iter().any(|key| keys::is_waf(key)) {
-            self.compile_all(self.parts.web_acls.reload(&self.catalog)).await;
+            outdated.stages = self.parts.web_acls.reload(&self.catalog);
         }
-        let throttling = keys::throttling();
-        for &key in &others {
-            let stage = keys::parse_stage(key).or_else(|| keys::parse_api_stage(key));
-            if let Some((api, stage)) = stage {
-                self.refresh(api, stage).await;
-            } else if let Some(api) = keys::parse_api(key) {
-                self.refresh_tags(&api).await;
-                self.refresh_api(api);
-            } else if let Some(api) = keys::parse_rest_api(key) {
-                self.refresh_tags(&api).await;
-            } else if let Some(id) = keys::parse_certificate(key) {
-                self.refresh_certificate(id).await;
-            } else if let Some(api) = keys::parse_service_credentials(key) {
-                let stages = self.catalog.pick_all(&keys::api_stages(&api));
-                let stages = stages.iter().map(|it| (api.clone(), StageName::new(it.name())));
-                self.compile_all(stages.collect::<Vec<_>>()).await;
-            } else if key.starts_with(keys::parameters::<()>().as_str()) {
-                self.refresh_credential(key).await;
-            } else if key == throttling.as_str() && self.parts.throttles.reload(&self.catalog) {
-                self.compile_all(self.actors.keys().cloned().collect::<Vec<_>>()).await;
-            }
-        }
+        others.iter().for_each(|key| self.note(&catalog, key, &mut outdated));
+        self.refresh(&catalog, outdated).await;
         for (api, stage) in others.iter().filter_map(|key| keys::parse_flushes(key)) {
             self.flush(&(api, stage)).await;
         }
@@ -130,16 +130,77 @@ impl StageSupervisor {
             others.iter().for_each(|key| listener.changed(key));
             usage.iter().for_each(|key| listener.usage_changed(key));
         }
-        let names = others.iter().filter_map(|key| keys::parse_domain_name(key));
-        for name in names.collect::<BTreeSet<_>>() {
-            self.refresh_name(name);
-        }
         // The key of a deleted association does not spell out its domain name's label.
         let associations = keys::access_associations();
         if others.iter().any(|key| key.starts_with(associations.as_str())) {
-            self.load_names();
+            self.load_names(&catalog);
         }
-        self.report(changed.index);
+        self.report(commits[commits.len() - 1].index);
+        Ok(())
+    }
+
+    /// Notes what the change of a document makes outdated.
+    fn note(&mut self, catalog: &Catalog, key: &str, outdated: &mut Outdated) {
+        if let Some(stage) = keys::parse_stage(key).or_else(|| keys::parse_api_stage(key)) {
+            let exists = catalog.read(|documents| {
+                documents.exists(&keys::stage(&stage.0, &stage.1))
+                    || documents.exists(&keys::api_stage(&stage.0, &stage.1))
+            });
+            if exists && !self.actors.contains_key(&stage) {
+                self.open(vec![stage.clone()]);
+            }
+            if exists { &mut outdated.stages } else { &mut outdated.deleted }.insert(stage);
+        } else if let Some(api) = keys::parse_api(key) {
+            outdated.stages.extend(self.with_other_tags(catalog, &api));
+            // The base paths of a transparent API match in another way.
+            let mappings = catalog.values(&keys::mappings_of_api(&api)).unwrap_or_default();
+            outdated.names.extend(mappings.into_iter().map(|it| it.domain));
+            self.refresh_api(api);
+        } else if let Some(api) = keys::parse_rest_api(key) {
+            outdated.stages.extend(self.with_other_tags(catalog, &api));
+        } else if let Some(id) = keys::parse_certificate(key) {
+            outdated.stages.extend(self.with_certificate(id));
+        } else if let Some(api) = keys::parse_service_credentials(key) {
+            let stages = catalog.pick_all(&keys::api_stages(&api));
+            outdated
+                .stages
+                .extend(stages.iter().map(|it| (api.clone(), StageName::new(it.name()))));
+        } else if key.starts_with(keys::parameters::<()>().as_str()) {
+            outdated.stages.extend(self.with_credential(key));
+        } else if key == keys::throttling().as_str() && self.parts.throttles.reload(&self.catalog) {
+            outdated.stages.extend(self.actors.keys().cloned());
+        }
+        outdated.names.extend(keys::parse_domain_name(key).map(str::to_owned));
+    }
+
+    /// Compiles what is outdated, and then switches the services and the domain names together.
+    async fn refresh(&mut self, catalog: &Catalog, Outdated { stages, deleted, names }: Outdated) {
+        if stages.is_empty() && deleted.is_empty() && names.is_empty() {
+            return;
+        }
+        let services = self.compile_all(catalog, stages.difference(&deleted).cloned()).await;
+        let names = names.into_iter().filter_map(|label| {
+            let found = base_paths(catalog, &label).inspect_err(|error| {
+                tracing::error!(label, %error, "failed to read a domain name; its previous configuration stays in use");
+            });
+            Some((label, found.ok()?))
+        });
+        let publish_names = self.directory.names().prepare(names);
+        let replaced = self.directory.switch(|| {
+            publish_names();
+            deleted.iter().for_each(|(api, stage)| self.directory.close(api, stage));
+            Vec::from_iter(
+                services
+                    .into_iter()
+                    .map(|it| self.directory.slot(&it.api, &it.name).swap(Some(it))),
+            )
+        });
+        if !replaced.is_empty() {
+            tokio::task::spawn_blocking(move || drop(replaced));
+        }
+        for actor in Vec::from_iter(deleted.iter().filter_map(|it| self.actors.remove(it))) {
+            let _ = actor.send(Close).await;
+        }
     }
 
     /// Brings all stages up to date. Returns the commit that was read.
@@ -152,17 +213,14 @@ impl StageSupervisor {
         });
         self.parts.throttles.reload(&self.catalog);
         self.parts.web_acls.reload(&self.catalog);
-        let gone: Vec<_> =
-            self.actors.keys().filter(|stage| !wanted.contains(stage)).cloned().collect();
-        for (api, stage) in gone {
-            self.close(&api, &stage).await;
-        }
-        let fresh: Vec<_> =
-            wanted.iter().filter(|stage| !self.actors.contains_key(stage)).cloned().collect();
-        self.open(fresh);
-        self.compile_all(wanted).await;
+        let (stages, catalog) = (BTreeSet::from_iter(wanted), self.catalog.clone());
+        let deleted = self.actors.keys().filter(|stage| !stages.contains(stage)).cloned().collect();
+        self.open(
+            stages.iter().filter(|stage| !self.actors.contains_key(stage)).cloned().collect(),
+        );
+        self.refresh(&catalog, Outdated { stages, deleted, names: BTreeSet::new() }).await;
         self.load_apis();
-        self.load_names();
+        self.load_names(&catalog);
         self.listeners.iter().for_each(|listener| listener.reload());
         index
     }
@@ -182,26 +240,24 @@ impl StageSupervisor {
         self.directory.set_http_api(api, is_http);
     }
 
-    /// Compiles the stages of an API again if the settings in its tags have changed.
-    async fn refresh_tags(&mut self, api: &ApiId) {
+    /// The stages of an API whose tags have other settings now.
+    fn with_other_tags(&self, catalog: &Catalog, api: &ApiId) -> Vec<Stage> {
         // If the API is unreadable, its stages' actors report the error.
-        let tags = ApiTags::read(&self.catalog, api).ok();
+        let tags = ApiTags::read(catalog, api).ok();
         let is_outdated = |stage: &StageName| {
             let served = self.directory.find(api.as_str(), stage.as_str());
             served.is_some_and(|it| Some(it.api_tags) != tags)
         };
-        let stages = self.actors.keys().filter(|(id, stage)| id == api && is_outdated(stage));
-        self.compile_all(stages.cloned().collect::<Vec<_>>()).await;
+        self.actors.keys().filter(|(id, stage)| id == api && is_outdated(stage)).cloned().collect()
     }
 
     /// Brings all custom domain names up to date, as of the commit that was read or a later one.
-    fn load_names(&self) {
-        let names =
-            self.catalog.read(|documents| documents.piece(&keys::domain_names(), None, usize::MAX));
+    fn load_names(&self, catalog: &Catalog) {
         let read = |name: Result<DomainName, _>| {
             let label = name?.label();
-            Ok(self.base_paths(&label)?.map(|base_paths| (label, base_paths)))
+            Ok(base_paths(catalog, &label)?.map(|base_paths| (label, base_paths)))
         };
+        let names = catalog.pick_all(&keys::domain_names());
         let names = names.iter().filter_map(|name| {
             read(name.read()).unwrap_or_else(|error: turnpike_catalog::Error| {
                 tracing::error!(%error, "failed to read a domain name; it is not served");
@@ -211,25 +267,26 @@ impl StageSupervisor {
         self.directory.names().publish_all(names);
     }
 
-    /// Recompiles the stages that present an ACM certificate, which was re-imported or renewed.
-    async fn refresh_certificate(&mut self, id: &str) {
-        match self.catalog.read(|documents| documents.certificate_uses(id)) {
-            Ok(uses) => self.compile_all(uses.into_iter().map(|it| (it.api, it.stage))).await,
-            Err(error) => tracing::error!(
-                certificate = id, %error,
-                "failed to find the stages that use a certificate; they keep the previous one"
-            ),
-        }
+    /// The stages that present an ACM certificate, which was re-imported or renewed.
+    fn with_certificate(&self, id: &str) -> Vec<Stage> {
+        let uses =
+            self.catalog.read(|documents| documents.certificate_uses(id)).inspect_err(|error| {
+                tracing::error!(
+                    certificate = id, %error,
+                    "failed to find the stages that use a certificate; they keep the previous one"
+                );
+            });
+        uses.into_iter().flatten().map(|it| (it.api, it.stage)).collect()
     }
 
-    /// Recompiles the stages whose backend's credential is the parameter with this key.
-    async fn refresh_credential(&mut self, key: &str) {
+    /// The stages whose backend's credential is the parameter with this key.
+    fn with_credential(&self, key: &str) -> Vec<Stage> {
         let stages = self.actors.keys().filter(|(api, stage)| {
             let served = self.directory.find(api.as_str(), stage.as_str());
             served.is_some_and(|it| it.needs_backend_credential())
                 && keys::parameter::<()>(&credential_parameter(api.as_str())).as_str() == key
         });
-        self.compile_all(stages.cloned().collect::<Vec<_>>()).await;
+        stages.cloned().collect()
     }
 
     /// Tells a stage that its caches may have been flushed.
@@ -237,57 +294,6 @@ impl StageSupervisor {
         if let Some(actor) = self.actors.get(stage) {
             let _ = actor.send(Flush).await;
         }
-    }
-
-    /// Brings one custom domain name up to date.
-    fn refresh_name(&self, label: &str) {
-        match self.base_paths(label) {
-            Ok(base_paths) => self.directory.names().publish(label, base_paths),
-            Err(error) => {
-                tracing::error!(
-                    label, %error,
-                    "failed to read a domain name; its previous configuration stays in use"
-                );
-            }
-        }
-    }
-
-    /// What a domain name leads to now. None if there is no such name.
-    fn base_paths(&self, label: &str) -> Result<Option<BasePaths>, turnpike_catalog::Error> {
-        // Only bytes are copied under the catalog's lock. They are parsed afterwards.
-        let (domain, mappings, rules) = self.catalog.read(|documents| {
-            let mappings = documents.piece(&keys::base_path_mappings(label), None, usize::MAX);
-            let rules = documents.piece(&keys::routing_rules(label), None, usize::MAX);
-            (documents.pick(&keys::domain_name(label)), mappings, rules)
-        });
-        let Some(domain) = domain.map(|domain| domain.read()).transpose()? else { return Ok(None) };
-        let mut associations = Vec::new();
-        if let Some(id) = &domain.id {
-            let all = keys::access_associations();
-            let all = self.catalog.read(|documents| documents.piece(&all, None, usize::MAX));
-            let own = all.iter().filter(|association| association.mentions(id));
-            associations = own.map(|association| association.read()).collect::<Result<_, _>>()?;
-        }
-        let private = PrivateAccess::of(&domain, associations);
-        let mappings = mappings.iter().map(|mapping| mapping.read()).collect::<Result<_, _>>()?;
-        let rules = rules.iter().map(|rule| rule.read()).collect::<Result<_, _>>()?;
-        Ok(Some(BasePaths::new(&domain, mappings, rules, private)))
-    }
-
-    /// Brings one stage up to date.
-    async fn refresh(&mut self, api: ApiId, stage: StageName) {
-        let exists = self.catalog.read(|documents| {
-            documents.exists(&keys::stage(&api, &stage))
-                || documents.exists(&keys::api_stage(&api, &stage))
-        });
-        if !exists {
-            return self.close(&api, &stage).await;
-        }
-        let stage = (api, stage);
-        if !self.actors.contains_key(&stage) {
-            self.open(vec![stage.clone()]);
-        }
-        self.compile(&stage).await;
     }
 
     fn open(&mut self, stages: Vec<(ApiId, StageName)>) {
@@ -307,40 +313,35 @@ impl StageSupervisor {
         }
     }
 
-    /// Compiles these stages, many at the same time: the actors' threads share the work.
-    async fn compile_all(&mut self, stages: impl IntoIterator<Item = (ApiId, StageName)>) {
-        let asked = stages.into_iter().filter_map(|stage| {
+    /// Compiles these stages, many at the same time: the actors' threads share the work. Returns the
+    /// services, which are not published yet.
+    async fn compile_all(
+        &mut self,
+        catalog: &Catalog,
+        stages: impl Iterator<Item = Stage>,
+    ) -> Vec<Arc<CompiledStage>> {
+        let asked = stages.filter_map(|stage| {
             let actor = self.actors.get(&stage)?.clone();
-            Some(async move { (stage, actor.send(Compile).await.is_ok()) })
+            Some(async move { actor.send(Compile(catalog.clone())).await.map_err(|_| stage) })
         });
-        let gone = stream::iter(asked)
-            .buffer_unordered(MAX_COMPILATIONS)
-            .filter_map(|(stage, done)| ready((!done).then_some(stage)));
-        for stage in gone.collect::<Vec<_>>().await {
-            self.compile(&stage).await;
+        let mut services = Vec::new();
+        for result in
+            stream::iter(asked).buffer_unordered(MAX_COMPILATIONS).collect::<Vec<_>>().await
+        {
+            services.extend(match result {
+                Ok(service) => service,
+                Err(stage) => self.restart(catalog, stage).await,
+            });
         }
+        services
     }
 
-    async fn compile(&mut self, key: &(ApiId, StageName)) {
-        let Some(actor) = self.actors.get(key) else { return };
-        if actor.send(Compile).await.is_err() {
-            // Actors don't end by themselves, so this one has panicked. The new one starts from the
-            // catalog alone.
-            let (api, stage) = key;
-            tracing::error!(%api, %stage, "a stage actor has stopped; restarting it");
-            self.actors.remove(key);
-            self.open(vec![key.clone()]);
-            if let Some(actor) = self.actors.get(key) {
-                let _ = actor.send(Compile).await;
-            }
-        }
-    }
-
-    async fn close(&mut self, api: &ApiId, stage: &StageName) {
-        self.directory.close(api, stage);
-        if let Some(actor) = self.actors.remove(&(api.clone(), stage.clone())) {
-            let _ = actor.send(Close).await;
-        }
+    /// Replaces an actor that has panicked. The new one starts from the catalog alone.
+    async fn restart(&mut self, catalog: &Catalog, key: Stage) -> Option<Arc<CompiledStage>> {
+        tracing::error!(api = %key.0, stage = %key.1, "a stage actor has stopped; restarting it");
+        self.actors.remove(&key);
+        self.open(vec![key.clone()]);
+        self.actors.get(&key)?.send(Compile(catalog.clone())).await.ok()?
     }
 
     fn report(&self, index: u64) {
@@ -348,4 +349,41 @@ impl StageSupervisor {
         self.catalog.processed(index);
         self.reached.send_replace(index);
     }
+}
+
+/// Whether the change of a document may have a service compiled, or change where paths lead.
+fn concerns_services(key: &str) -> bool {
+    keys::parse_api_stage(key).is_some()
+        || keys::parse_api(key).or_else(|| keys::parse_service_credentials(key)).is_some()
+        || keys::parse_domain_name(key).is_some()
+        || keys::is_waf(key)
+}
+
+/// What a domain name leads to. None if there is no such name.
+fn base_paths(
+    catalog: &Catalog,
+    label: &str,
+) -> Result<Option<BasePaths>, turnpike_catalog::Error> {
+    // Only bytes are copied under the catalog's lock. They are parsed afterwards.
+    let (domain, mappings, rules) = catalog.read(|documents| {
+        let mappings = documents.piece(&keys::base_path_mappings(label), None, usize::MAX);
+        let rules = documents.piece(&keys::routing_rules(label), None, usize::MAX);
+        (documents.pick(&keys::domain_name(label)), mappings, rules)
+    });
+    let Some(domain) = domain.map(|domain| domain.read()).transpose()? else { return Ok(None) };
+    let mut associations = Vec::new();
+    if let Some(id) = &domain.id {
+        let all = catalog.pick_all(&keys::access_associations());
+        let own = all.iter().filter(|association| association.mentions(id));
+        associations = own.map(|association| association.read()).collect::<Result<_, _>>()?;
+    }
+    let (private, mut targets) = (PrivateAccess::of(&domain, associations), Vec::new());
+    for mapping in &mappings {
+        let mapping = mapping.read()?;
+        let is_transparent =
+            catalog.get(&keys::api(&mapping.api))?.is_some_and(|it| it.value.is_transparent());
+        targets.push((mapping, is_transparent));
+    }
+    let rules = rules.iter().map(|rule| rule.read()).collect::<Result<_, _>>()?;
+    Ok(Some(BasePaths::new(&domain, targets, rules, private)))
 }

@@ -17,7 +17,8 @@ pub(super) type MethodSettings = BTreeMap<String, MethodSetting>;
 /// The buckets of a stage, which are kept when the stage is compiled again.
 #[derive(Default)]
 pub(super) struct Buckets {
-    throttles: Throttles,
+    /// Makes the buckets.
+    pub(super) throttles: Throttles,
     /// The start of the buckets' names.
     stage: String,
     /// The account's bucket that these buckets lead to.

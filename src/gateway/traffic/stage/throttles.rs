@@ -5,7 +5,7 @@ use std::sync::Arc;
 use arc_swap::ArcSwapOption;
 
 use super::bucket::Bucket;
-use crate::usage::ThrottleCounter;
+use crate::usage::{AddressRates, ThrottleCounter};
 use turnpike_catalog::{Catalog, keys};
 use turnpike_model::throttling::{ThrottleScope, Throttling};
 
@@ -15,12 +15,16 @@ use turnpike_model::throttling::{ThrottleScope, Throttling};
 pub struct Throttles {
     counter: Option<Arc<ThrottleCounter>>,
     account: Arc<ArcSwapOption<Bucket>>,
+    /// The counts for the limits of addresses.
+    pub(super) addresses: AddressRates,
 }
 
 impl Throttles {
     /// Starts to take part in the cluster's throttles. Must be called in an actix arbiter.
     pub fn start(catalog: &Catalog) -> Self {
-        Self { counter: Some(ThrottleCounter::start(catalog.cluster())), ..Self::default() }
+        let (counter, addresses) =
+            (ThrottleCounter::start(catalog.cluster()), AddressRates::start(catalog.cluster()));
+        Self { counter: Some(counter), addresses, ..Self::default() }
     }
 
     /// A full bucket. While the cluster counts throttles, nodes share the buckets of equal names.

@@ -27,6 +27,7 @@ pub(crate) use keys::enrollment::{Holder, NotEnrolled};
 pub use keys::key_access::KeyAccess;
 pub(crate) use keys::key_access::Reservation;
 pub use quota::ledger::Denied;
+pub(crate) use rates::address_rates::{AddressGate, AddressRates};
 pub use rates::key_rates::Exceeded;
 pub use rates::local_tokens::Shortage;
 pub(crate) use rates::refill_time::RefillTime;

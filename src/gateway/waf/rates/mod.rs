@@ -29,6 +29,7 @@ use due::Due;
 use rule::Subject;
 pub use rule::{RateKey, RateReport, RateRule};
 use shard::{Shard, Situation};
+pub use window::Window;
 
 /// Number of shards. With the capacity of a shard, it limits the counters to about 85 MiB.
 const SHARDS: usize = 192;

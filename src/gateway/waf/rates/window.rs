@@ -4,8 +4,8 @@
 /// a request counts for the whole window and at most a fifteenth longer.
 pub(super) const SLOTS: usize = 15;
 
-/// The requests of one key, by slot. Times are seconds since 1970.
-pub(super) struct Window {
+/// The requests of one key, by slot. Times are in seconds, or all in another unit.
+pub struct Window {
     /// The newest slot comes first.
     counts: [u32; SLOTS + 1],
     total: u32,
@@ -15,7 +15,11 @@ pub(super) struct Window {
 }
 
 impl Window {
-    pub(super) fn new(slot_seconds: u32, now: u32) -> Self {
+    /// The number of slots in a window.
+    pub const SLOTS: u32 = SLOTS as u32;
+
+    /// An empty window.
+    pub fn new(slot_seconds: u32, now: u32) -> Self {
         let slot_seconds = slot_seconds.max(1);
         Self { counts: [0; SLOTS + 1], total: 0, start: now - now % slot_seconds, slot_seconds }
     }
@@ -23,7 +27,7 @@ impl Window {
     /// Drops expired requests, and returns the number of the others. An earlier time than before
     /// changes nothing, because requests are not counted in the order of their timestamps.
     #[inline]
-    pub(super) fn total(&mut self, now: u32) -> u32 {
+    pub fn total(&mut self, now: u32) -> u32 {
         if now.saturating_sub(self.start) >= self.slot_seconds {
             self.slide(now);
         }
@@ -42,14 +46,14 @@ impl Window {
 
     /// Counts a request, and returns the new total.
     #[inline]
-    pub(super) fn count(&mut self, now: u32) -> u32 {
+    pub fn count(&mut self, now: u32) -> u32 {
         self.total = self.total(now).saturating_add(1);
         self.counts[0] = self.counts[0].saturating_add(1);
         self.total
     }
 
     /// Adds requests that arrived `age` seconds ago.
-    pub(super) fn add(&mut self, age: u32, requests: u32, now: u32) {
+    pub fn add(&mut self, age: u32, requests: u32, now: u32) {
         self.total(now);
         let slot = self.start.saturating_sub(now.saturating_sub(age)).div_ceil(self.slot_seconds);
         if let Some(count) = self.counts.get_mut(slot as usize) {
@@ -59,7 +63,7 @@ impl Window {
     }
 
     /// The newest `requests` as pairs of an age in seconds and a number.
-    pub(super) fn newest(&mut self, mut requests: u32, now: u32) -> Vec<(u32, u32)> {
+    pub fn newest(&mut self, mut requests: u32, now: u32) -> Vec<(u32, u32)> {
         self.total(now);
         let (elapsed, length) = (now.saturating_sub(self.start), self.slot_seconds);
         let by_age = (0..).zip(self.counts).filter_map(|(slot, count)| {
@@ -70,6 +74,16 @@ impl Window {
             (taken > 0).then_some((age, taken))
         });
         by_age.collect()
+    }
+
+    /// The time at which fewer than `limit` of the requests count.
+    pub fn below_at(&self, limit: u32) -> u32 {
+        let mut totals = self.counts.iter().scan(0_u32, |total, count| {
+            *total = total.saturating_add(*count);
+            Some(*total)
+        });
+        let slots = totals.position(|total| total >= limit).map_or(0, |it| self.counts.len() - it);
+        self.start + slots as u32 * self.slot_seconds
     }
 
     /// Orders windows for eviction: by their requests, and then by their latest activity.

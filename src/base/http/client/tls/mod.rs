@@ -148,6 +148,16 @@ impl EndpointTls {
         authorities: Option<&[u8]>,
         identity: Option<(&[u8], &[u8])>,
     ) -> Result<Arc<ClientConfig>, String> {
+        Self::of_pem(authorities, identity, true).map(|it| Arc::clone(&it.config))
+    }
+
+    /// Like [`config_from_pem`](Self::config_from_pem), for an endpoint that may have any certificate
+    /// unless it `is_verified`.
+    pub fn of_pem(
+        authorities: Option<&[u8]>,
+        identity: Option<(&[u8], &[u8])>,
+        is_verified: bool,
+    ) -> Result<Arc<Self>, String> {
         let invalid = |what: &str, error: &dyn Display| format!("invalid {what}: {error}");
         let mut roots = Roots::empty();
         let found = authorities.map(pem::certificates).transpose();
@@ -155,13 +165,14 @@ impl EndpointTls {
             roots.add(certificate).map_err(|it| invalid("CA certificate", &it))?;
         }
         let roots = if authorities.is_some() { Arc::new(roots) } else { machine_roots() };
-        let Some((certificate, key)) = identity else { return Ok(Arc::new(config(roots))) };
+        let trust = if is_verified { Trust::Authorities(roots) } else { Trust::Anyone };
+        let made = |config| Self::new(Arc::new(config), None);
+        let Some((certificate, key)) = identity else { return Ok(made(anonymous(trust))) };
         let chain =
             pem::certificates(certificate).map_err(|it| invalid("client certificate", &it))?;
         let key = pem::private_key(key).map_err(|it| invalid("client key", &it))?;
-        let config =
-            builder(Trust::Authorities(roots)).and_then(|builder| presenting(builder, chain, key));
-        config.map(Arc::new).map_err(|it| invalid("client certificate or key", &it))
+        let config = builder(trust).and_then(|builder| presenting(builder, chain, key));
+        config.map(made).map_err(|it| invalid("client certificate or key", &it))
     }
 
     /// The settings that accept any certificate for any name, as AWS's load balancers do with HTTPS
@@ -170,6 +181,11 @@ impl EndpointTls {
         static SHARED: LazyLock<Arc<EndpointTls>> =
             LazyLock::new(|| EndpointTls::new(Arc::new(anonymous(Trust::Anyone)), None));
         Arc::clone(&SHARED)
+    }
+
+    /// The settings that accept no certificate.
+    pub fn distrustful() -> Arc<Self> {
+        Self::new(Arc::new(config(Arc::new(Roots::empty()))), None)
     }
 
     /// The variant of some settings, or of the default ones, that negotiates HTTP/2. It is made once,

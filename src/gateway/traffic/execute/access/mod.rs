@@ -1,5 +1,6 @@
 //! Access control: authorizes the caller of a method, then checks API key, throttling and quota.
 
+pub(super) mod addresses;
 pub(super) mod api_key;
 pub(super) mod authorizer;
 mod closure;

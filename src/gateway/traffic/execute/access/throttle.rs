@@ -72,6 +72,7 @@ pub(crate) fn precedes_authorization(method: &CompiledMethod) -> bool {
     method.staged.throttle.is_some()
         && method.route.is_some()
         && method.integration.forwarding().is_none()
+        && method.own_response().is_none()
 }
 
 /// Takes a token from the plan's bucket, if the request counts in a plan.

@@ -15,6 +15,7 @@ use super::failures::broken;
 use super::monitoring::access_log::Ending;
 use super::monitoring::trial;
 use super::state::{Accepted, Context, Outcome, Routed};
+use super::transform::compression;
 use crate::authorizer::decide;
 use crate::message::Refusal;
 use crate::stage::{
@@ -180,8 +181,15 @@ fn in_rollout(key: Arc<str>, context: &Context) -> (Arc<str>, bool) {
 
 /// If a request has failed only because a rollout made it bypass the cache, the failure counts for
 /// the rollout, and the caller gets the cached response.
-#[inline(never)]
+#[inline]
 pub(super) fn fall_back(result: &mut Result<Reply, Refusal>, outcome: &mut Outcome) {
+    if outcome.was_cached.is_some() {
+        use_bypassed(result, outcome);
+    }
+}
+
+#[inline(never)]
+fn use_bypassed(result: &mut Result<Reply, Refusal>, outcome: &mut Outcome) {
     let Some(entry) = outcome.context().compared.as_ref().and_then(|it| it.bypassed.get().cloned())
     else {
         return;
@@ -260,6 +268,10 @@ pub(super) async fn keep(
         return Ok(());
     };
     reply.body = reply.body.take().gathered(MAX_CACHED_BODY).await.map_err(broken)?;
+    if matches!(reply.body, Body::Whole(_)) && compression::is_of_service(outcome.context()) {
+        Box::pin(compression::deflate(reply, outcome)).await?;
+        reply.body = reply.body.take().gathered(MAX_CACHED_BODY).await.map_err(broken)?;
+    }
     let body = match &reply.body {
         Body::Empty => bytes::Bytes::new(),
         // A copy, because a large body stays charged to its caller for as long as it exists.

@@ -11,6 +11,7 @@ use http::{Method, StatusCode};
 use super::headers;
 use crate::execute::metering;
 use crate::execute::state::{Context, Outcome};
+use crate::execute::transform::compression;
 use crate::execute::transform::sources::Sources;
 use crate::stage::{
     CachePolicy, CachedResponse, CompiledIntegration, KeyExtent, Mapped, Variant, cache_key,
@@ -49,6 +50,12 @@ pub(super) fn key(policy: &CachePolicy, context: &Context) -> Option<Arc<str>> {
         head.uri.query().map(|query| format!("?{query}")).unwrap_or_default(),
         headers::connection_options(&head.headers),
         other_headers,
+        // A service's cache keeps the compressed form.
+        if compression::is_of_service(context) {
+            format!("{:?}", compression::chosen(context))
+        } else {
+            String::new()
+        },
     ];
     Some(policy.key(declared.chain(request).chain(values(&caller_sources(context), context))))
 }

@@ -58,9 +58,16 @@ pub(super) fn locate(
         reconsider(refusal, directory, &request, outcome)?;
     }
     let mut base_paths = None;
-    let context: &Context = outcome.context();
-    let address = domain_name::find(directory.names(), &request, Some(context), &mut base_paths)?;
-    let ((stage, mut path), form) = (find_stage(directory, &address, outcome)?, address.form);
+    let ((stage, mut path), address) = loop {
+        let (switches, context) = (directory.switches(), &**outcome.context());
+        let address =
+            domain_name::find(directory.names(), &request, Some(context), &mut base_paths);
+        let found = address.and_then(|it| Ok((find_stage(directory, &it, outcome)?, it)));
+        if !directory.has_switched(switches) {
+            break found?;
+        }
+    };
+    let form = address.form;
     let side = match connection.filter(|_| stage.base.routes.is_some()) {
         Some(id) => stage.side_of_connection(id),
         None => stage.side_of(&request),
@@ -98,13 +105,18 @@ pub(super) fn locate(
     // At AWS the part that names the API is never a part of the caller's path.
     let shown = matches!(form, Form::Other | Form::StageHost).then(|| Rc::clone(&path));
     outcome.context_mut().located(&stage, side, shown);
-    // A gRPC stream gets its limit where it is read or forwarded.
-    if outcome.context().grpc.is_none() || request.body.length().is_some() {
-        let limit = transparent::body_limit(outcome.context(), limits.body);
-        request.body.bound(limit).map_err(Refusal::body)?;
-    }
+    limit_body(&mut request, limits, outcome.context())?;
     outcome.entrance = Some(Entrance { stage: stage.clone(), path: Rc::clone(&path), form });
     Ok(Located { request, stage, side, path, form })
+}
+
+/// A gRPC stream gets its limit where it is read or forwarded.
+#[inline(always)]
+fn limit_body(request: &mut Request, limits: &Limits, context: &Context) -> Result<(), Refusal> {
+    if context.grpc.is_none() || request.body.length().is_some() {
+        request.body.bound(transparent::body_limit(context, limits.body)).map_err(Refusal::body)?;
+    }
+    Ok(())
 }
 
 /// Applies the rules of the custom domain name through which a request reaches a stage.
@@ -253,6 +265,14 @@ pub(super) fn check_entrance(
     if deployed.endpoint_disabled && form.is_default_endpoint() {
         return Err(Refusal::forbidden("the API's execute-api endpoint is disabled"));
     }
+    let is_own = |host: &String| {
+        host.eq_ignore_ascii_case(outcome.context().head().host.trim_end_matches('.'))
+    };
+    if !stage.only_hosts.is_empty()
+        && (form.is_default_endpoint() || !stage.only_hosts.iter().any(is_own))
+    {
+        return Err(Refusal::forbidden("only the domain names in the service's file serve it"));
+    }
     if !deployed.is_private {
         return Ok(());
     }
@@ -292,11 +312,16 @@ fn check_leniently(request: &Request, path: &str) -> Result<(), Refusal> {
     if request.headers.wire_size() > MAX_LENIENT_HEADERS {
         return Err(headers_too_large());
     }
+    check_lenient_path(path)
+}
+
+/// Rejects a path that a transparent API must not pass on, such as one with dot segments.
+pub(super) fn check_lenient_path(path: &str) -> Result<(), Refusal> {
     // Browsers send these characters unescaped, and none of them separates segments.
-    if !is_path(&path.replace(['|', '^', '{', '}'], "_")) {
-        return Err(Refusal::bad_request(StatusCode::BAD_REQUEST, "Bad Request"));
+    match is_path(&path.replace(['|', '^', '{', '}'], "_")) {
+        true => Ok(()),
+        false => Err(Refusal::bad_request(StatusCode::BAD_REQUEST, "Bad Request")),
     }
-    Ok(())
 }
 
 fn headers_too_large() -> Refusal {

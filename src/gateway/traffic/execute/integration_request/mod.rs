@@ -84,6 +84,7 @@ pub(super) async fn prepare(
             outcome.trace_id = Some(trace);
             Call::Aws(call)
         }
+        CompiledIntegration::Mock(_) if method.own_response().is_some() => Call::Mock(None),
         CompiledIntegration::Mock(mock) => Call::Mock(
             mocked(&mut routed, mock, document, backends, outcome.context(), &mut overrides)
                 .await?,

@@ -12,7 +12,7 @@ use crate::execute::memory::BodyMemory;
 use crate::execute::rendering::render;
 use crate::execute::state::{Context, Overrides};
 use crate::execute::transform::content::{self, Content};
-use crate::execute::transform::{compression, selecting};
+use crate::execute::transform::{decompression, selecting};
 use crate::message::Refusal;
 use crate::stage::{CompiledResponse, accepted};
 use turnpike_http::{Headers, Known};
@@ -35,7 +35,7 @@ pub(super) async fn decode(
     let coding = received.headers.last_text(Known::ContentEncoding).unwrap_or_default();
     let charge = backends.memory.charge(context.head());
     let decoding =
-        compression::inflate_response(&received.body, coding, charge, backends.limits.answer);
+        decompression::inflate_response(&received.body, coding, charge, backends.limits.answer);
     let Some(plain) = decoding.await? else { return Ok(false) };
     received.body = plain;
     Ok(true)

@@ -15,9 +15,10 @@ use crate::execute::offload;
 use crate::execute::state::{Answer, Author, Context, Mapped, Outcome};
 use crate::execute::transform::body_search;
 use crate::execute::transform::http_mapping::{Changed, Message, paths};
+use crate::execute::transparent;
 use crate::message::Refusal;
 use crate::stage::{HttpTarget, Mappings, Payload, TargetKind};
-use turnpike_http::{Body, FieldValue, Headers, Known};
+use turnpike_http::{Body, FieldValue, Headers, Known, Reply};
 
 /// Passes an answer on, with the mappings for its status.
 pub(super) async fn map(
@@ -44,6 +45,12 @@ pub(super) async fn map(
         (Answer::Streamed(it), _) => {
             outcome.function_status = Some(it.status);
             (it.status, it.headers, it.body, it.author)
+        }
+        (Answer::Mock(_), _)
+            if let Some(Reply { status, headers, body }) =
+                transparent::own_response(outcome.context()) =>
+        {
+            (status, headers, body, Author::Backend)
         }
         (Answer::Mock(status), _) => (
             final_status(&status.unwrap_or(200).to_string())?,

@@ -17,7 +17,7 @@ pub(in crate::execute) fn judge(directory: &Directory, owner: &Local<Owner>) -> 
         let shared = Rc::clone(&shared);
         Box::pin(async move {
             let (directory, owner) = &*shared;
-            if !passes_policy(directory, &admission, &stage) {
+            if !passes_policy(directory, &admission, &stage) || !passes_route(&admission, &stage) {
                 return None;
             }
             if !stage.web_acls.is_empty() && !admission.is_for(Local::shared(&stage)) {
@@ -34,6 +34,16 @@ pub(in crate::execute) fn judge(directory: &Directory, owner: &Local<Owner>) -> 
             Some(admission)
         })
     })
+}
+
+/// Whether the `allow` of a service's route admits the request.
+fn passes_route(admission: &Admission, stage: &Local<CompiledStage>) -> bool {
+    stage.base.service.is_none() || {
+        let Located { request, side, path, .. } = admission.at(stage);
+        let rules =
+            stage.deployed(side).matching(&path, request.method.as_str()).and_then(|it| it.rules());
+        rules.is_none_or(|it| access::addresses::is_allowed(it, &request))
+    }
 }
 
 /// Whether the policies of a REST API and of its private domain name allow the request.

@@ -43,7 +43,7 @@ pub fn response(
 
 /// Whether a response has no encoding, or one that can be decoded.
 pub(super) fn is_decodable(response: &MirroredResponse) -> bool {
-    matches!(response.encoding.as_deref(), None | Some("gzip" | "deflate"))
+    matches!(response.encoding.as_deref(), None | Some("gzip" | "deflate" | "br" | "zstd"))
 }
 
 /// The decoded body; none if it is unavailable or too large.
@@ -53,6 +53,13 @@ fn content(response: &MirroredResponse) -> Option<Content> {
         None => return Some(Content::of(body)),
         Some("gzip") => Box::new(MultiGzDecoder::new(body)),
         Some("deflate") => Box::new(ZlibDecoder::new(body)),
+        Some("br") => Box::new(brotli::Decompressor::new(body, 0)),
+        Some("zstd") => {
+            let mut decoder = zstd::Decoder::new(body).ok()?;
+            // RFC 9659 allows no larger window.
+            decoder.window_log_max(23).ok()?;
+            Box::new(decoder)
+        }
         Some(_) => return None,
     };
     let mut plain = Vec::new();

@@ -1,256 +1,52 @@
-//! Payload compression: request bodies are decompressed before anything reads them, and response
-//! bodies compressed if API and caller want it.
+//! Decides whether a response is compressed, and in which coding.
 //!
-//! Source: "Payload compression for REST APIs" in the developer guide
-//! (docs/internals/aws/requests.md#compression).
+//! A REST API follows "Payload compression for REST APIs" in the developer guide
+//! (docs/internals/aws/requests.md#compression). A service follows RFC 9110.
 
-use std::io::{self, Write};
-use std::pin::Pin;
+use http::{Method, StatusCode};
 
-use bytes::Bytes;
-use flate2::Compression;
-use flate2::write::{GzEncoder, MultiGzDecoder, ZlibDecoder, ZlibEncoder};
-use futures_util::{Stream, StreamExt, stream};
-use http::{HeaderValue, Method, StatusCode};
-
-use crate::authorizer::{hash, is_signed};
+use super::encoder::Encoding;
 use crate::execute::failures::broken;
 use crate::execute::headers::vary_by;
-use crate::execute::memory::{BodyMemory, exhausted, grow, reserve};
-use crate::execute::state::{Located, Outcome};
+use crate::execute::state::{Context, Outcome};
 use crate::message::Refusal;
-use turnpike_http::memory::{self, Charge};
-use turnpike_http::{Body, BodyError, ByteStream, FieldValue, Headers, Known, Reply};
+use turnpike_http::{Body, FieldValue, Headers, Known, Reply, memory};
 
-/// Length of the pieces in which a body is compressed, in bytes. Other requests run between two
-/// pieces.
-const PIECE: usize = 8 * 1024;
-/// Maximum length of a body that is compressed in one step, and so keeps its `Content-Length`.
-const AT_ONCE: usize = 64 * 1024;
-/// Length of the pieces in which a body is decompressed, in bytes.
-const PACKED_PIECE: usize = 256;
-/// Number of decompressed or consumed bytes after which other requests run.
-const UNPACKED_PER_TURN: usize = 64 * 1024;
-/// The memory of an encoder and of a decoder, in bytes.
-const ENCODER: usize = 384 * 1024;
-const DECODER: usize = 96 * 1024;
-/// The most bytes that one compressed byte can stand for.
-const MAX_RATIO: usize = 1032;
 /// Response headers that describe the exact bytes of the body, which compression would falsify.
 const OF_EXACT_BYTES: [&str; 3] = ["content-digest", "repr-digest", "digest"];
-
-/// A content coding.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Coding {
-    Gzip,
-    Deflate,
-}
-
-impl Coding {
-    fn named(name: &str) -> Option<Self> {
-        match name.trim() {
-            name if name.eq_ignore_ascii_case("gzip") => Some(Self::Gzip),
-            name if name.eq_ignore_ascii_case("deflate") => Some(Self::Deflate),
-            _ => None,
-        }
-    }
-
-    fn name(self) -> HeaderValue {
-        HeaderValue::from_static(match self {
-            Self::Gzip => "gzip",
-            Self::Deflate => "deflate",
-        })
-    }
-}
-
-/// Decompresses a request's body, whether or not its API compresses responses. `limit` is the
-/// maximum length of the result.
-pub(crate) async fn inflate(
-    located: &mut Located,
-    memory: &BodyMemory,
-    limit: u64,
-) -> Result<(), Refusal> {
-    let coding = match located.request.headers.last_text(Known::ContentEncoding).map(str::trim) {
-        None | Some("") => return Ok(()),
-        Some(name) if name.eq_ignore_ascii_case("identity") => return Ok(()),
-        // HTTP APIs pass bodies on as they are.
-        Some(_) if located.stage.base.http.is_some() => return Ok(()),
-        // A web ACL has already needed the body.
-        Some(_) if located.request.is_inflated => return Ok(()),
-        Some(name) => Coding::named(name),
-    };
-    let body = located.request.take_body();
-    let body = memory.whole(&located.request, body, limit, Refusal::body).await?;
-    if body.is_empty() {
-        return Ok(());
-    }
-    let coding = coding.ok_or_else(Refusal::unsupported_media)?;
-    if is_signed(&located.request) {
-        located.request.packed_hash = Some(Box::pin(hash(&body)).await);
-    }
-    let charge = memory.charge(&located.request);
-    let body = Box::pin(Decoder::decompress((coding, limit), body, charge)).await?;
-    located.request.is_inflated = true;
-    located.request.body = if body.is_empty() { Body::Empty } else { Body::Whole(body) };
-    Ok(())
-}
-
-/// Decompresses a backend's response that mappings would read as text. Returns `None` if the body
-/// is not in a supported coding.
-pub(crate) async fn inflate_response(
-    body: &Bytes,
-    coding: &str,
-    charge: Charge,
-    limit: u64,
-) -> Result<Option<Bytes>, Refusal> {
-    let Some(coding) = Coding::named(coding).filter(|_| !body.is_empty()) else { return Ok(None) };
-    match Box::pin(Decoder::decompress((coding, limit), body.clone(), charge)).await {
-        Ok(plain) => Ok(Some(plain)),
-        Err(refusal) => match refusal.status {
-            StatusCode::UNSUPPORTED_MEDIA_TYPE => Ok(None),
-            StatusCode::PAYLOAD_TOO_LARGE => Err(broken(BodyError::TooLong { limit })),
-            _ => Err(refusal),
-        },
-    }
-}
-
-/// A buffer with a maximum length.
-struct Taken {
-    bytes: Vec<u8>,
-    limit: u64,
-    is_over: bool,
-}
-
-impl Write for Taken {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        if (self.bytes.len() + bytes.len()) as u64 > self.limit {
-            self.is_over = true;
-            return Err(io::ErrorKind::FileTooLarge.into());
-        }
-        let total = self.bytes.len() + bytes.len();
-        reserve(&mut self.bytes, total);
-        self.bytes.extend_from_slice(bytes);
-        Ok(bytes.len())
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
-    }
-}
-
-/// Decompresses a body piece by piece. Stops as soon as the result exceeds the limit, so that a
-/// small body can't fill the memory.
-enum Decoder {
-    Gzip(MultiGzDecoder<Taken>),
-    Deflate(ZlibDecoder<Taken>),
-}
-
-impl Decoder {
-    /// A decoder for a body whose result has at most `limit` bytes.
-    fn new(coding: Coding, limit: u64) -> Self {
-        let taken = Taken { bytes: Vec::new(), limit, is_over: false };
-        match coding {
-            Coding::Gzip => Self::Gzip(MultiGzDecoder::new(taken)),
-            Coding::Deflate => Self::Deflate(ZlibDecoder::new(taken)),
-        }
-    }
-
-    /// Decompresses a body, and charges the result before it grows.
-    async fn decompress(
-        (coding, limit): (Coding, u64),
-        body: Bytes,
-        mut charge: Charge,
-    ) -> Result<Bytes, Refusal> {
-        let ahead = DECODER + UNPACKED_PER_TURN + body.len().min(PACKED_PIECE) * MAX_RATIO;
-        grow(&mut charge, ahead).await?;
-        // The packed body stays charged meanwhile, and both together may exceed a small budget.
-        let (mut decoder, packed, mut paused_at) = (Self::new(coding, limit), body.len(), 0);
-        for (index, piece) in body.chunks(PACKED_PIECE).enumerate() {
-            decoder.write(piece)?;
-            let length = decoder.taken().bytes.len();
-            let work = length + index * PACKED_PIECE;
-            if work - paused_at >= UNPACKED_PER_TURN {
-                grow(&mut charge, length.saturating_sub(packed) + ahead).await?;
-                tokio::task::yield_now().await;
-                paused_at = work;
-            }
-        }
-        drop(body);
-        let unpacked = decoder.finish()?;
-        match charge.grow_to(unpacked.len()).await {
-            true => Ok(charge.attach(unpacked)),
-            false => Err(exhausted()),
-        }
-    }
-
-    /// Decompresses the next piece.
-    fn write(&mut self, piece: &[u8]) -> Result<(), Refusal> {
-        let written = match self {
-            Self::Gzip(decoder) => decoder.write_all(piece),
-            Self::Deflate(decoder) => decoder.write_all(piece),
-        };
-        written.map_err(|_| self.refusal())
-    }
-
-    /// The whole result. Fails if the body broke off.
-    fn finish(mut self) -> Result<Bytes, Refusal> {
-        let finished = match &mut self {
-            Self::Gzip(decoder) => decoder.try_finish(),
-            Self::Deflate(decoder) => decoder.try_finish(),
-        };
-        finished.map_err(|_| self.refusal())?;
-        Ok(Bytes::from(std::mem::take(&mut self.taken().bytes)))
-    }
-
-    fn taken(&mut self) -> &mut Taken {
-        match self {
-            Self::Gzip(decoder) => decoder.get_mut(),
-            Self::Deflate(decoder) => decoder.get_mut(),
-        }
-    }
-
-    fn refusal(&mut self) -> Refusal {
-        let Taken { limit, is_over, .. } = self.taken();
-        if *is_over { Refusal::too_large(*limit) } else { Refusal::unsupported_media() }
-    }
-}
-
-/// Decompresses up to `limit` bytes of a body that may be truncated, and reports whether the result
-/// is complete. Returns `None` if the coding is not supported or the body is not in that coding.
-pub(crate) fn inflate_start(body: &[u8], coding: &str, limit: usize) -> Option<(Bytes, bool)> {
-    let mut decoder = Decoder::new(Coding::named(coding)?, limit as u64);
-    let written = decoder.write(body);
-    let finished = match &mut decoder {
-        Decoder::Gzip(decoder) => decoder.try_finish(),
-        Decoder::Deflate(decoder) => decoder.try_finish(),
-    };
-    let is_complete = written.is_ok() && finished.is_ok();
-    let start = std::mem::take(&mut decoder.taken().bytes);
-    (is_complete || !start.is_empty()).then(|| (start.into(), is_complete))
-}
-
-/// Decompresses a body at once.
-#[cfg(test)]
-pub(crate) fn inflated(body: &[u8], coding: Coding, limit: u64) -> Result<Bytes, Refusal> {
-    let mut decoder = Decoder::new(coding, limit);
-    decoder.write(body)?;
-    decoder.finish()
-}
+/// The ends of the media types besides `text/…` that a service compresses.
+const COMPRESSIBLE: [&str; 11] = [
+    "json",
+    "jsonl",
+    "json-seq",
+    "xml",
+    "javascript",
+    "yaml",
+    "/wasm",
+    "/graphql",
+    "/x-www-form-urlencoded",
+    "/otf",
+    "/ttf",
+];
 
 /// Compresses a response of at least the API's minimum length, if the caller prefers a coding that
 /// we have. The response to a mirrored request reaches no caller, so it stays uncompressed.
 pub(crate) async fn deflate(reply: &mut Reply, outcome: &Outcome) -> Result<(), Refusal> {
     let context = outcome.context();
-    let minimum = context.deployed().and_then(|deployed| deployed.minimum_compression);
-    // Streamed responses are not compressed
-    // (docs/internals/aws/integrations.md#response-streaming).
-    let streams = context.method().is_some_and(|method| method.integration.streams());
-    let Some(minimum) =
-        minimum.filter(|_| !outcome.is_copy && !streams && context.forwarded_grpc().is_none())
+    let Some((deployed, minimum)) =
+        context.deployed().and_then(|it| Some((it, it.minimum_compression?)))
     else {
         return Ok(());
     };
-    if !may_transform(&reply.headers) {
+    // A REST API's streamed responses are not compressed
+    // (docs/internals/aws/integrations.md#response-streaming).
+    let (is_service, streams) =
+        (deployed.service.is_some(), context.method().is_some_and(|it| it.integration.streams()));
+    if outcome.is_copy
+        || streams && !is_service
+        || context.forwarded_grpc().is_some()
+        || !may_transform(&reply.headers)
+    {
         return Ok(());
     }
     let request = context.head();
@@ -263,32 +59,27 @@ pub(crate) async fn deflate(reply: &mut Reply, outcome: &Outcome) -> Result<(), 
         }
         return Ok(());
     }
-    if !reply.allows_body() || reply.body.length().is_some_and(|it| it < u64::from(minimum.max(1)))
+    let is_short = |body: &Body| body.length().is_some_and(|it| it < u64::from(minimum.max(1)));
+    if !reply.allows_body()
+        || is_short(&reply.body)
+        || is_service && !is_compressible(&reply.headers)
     {
         return Ok(());
     }
     vary_by(Known::AcceptEncoding, &mut reply.headers);
-    let coding = request.headers.last_text(Known::AcceptEncoding).and_then(preferred);
-    let Some(coding) =
-        coding.filter(|_| !request.headers.lists(Known::CacheControl, "no-transform"))
-    else {
-        return Ok(());
-    };
-    if request.method != Method::HEAD {
+    let Some(encoding) = chosen(context) else { return Ok(()) };
+    if request.method != Method::HEAD && !is_service {
         reply.body = reply.body.take().gathered(u64::from(minimum)).await.map_err(broken)?;
     }
-    let is_long = match &reply.body {
-        Body::Empty => false,
-        Body::Whole(bytes) => !bytes.is_empty() && bytes.len() as u64 >= u64::from(minimum),
-        Body::Stream { .. } => true,
-    };
-    let is_at_once = matches!(&reply.body, Body::Whole(bytes) if bytes.len() <= AT_ONCE);
-    let state = if is_at_once { 0 } else { ENCODER };
     // Without room for the encoder, the response is sent as it is.
-    if is_long && let Some(charge) = memory::take(context.head().holder(), state) {
-        reply.body = deflated(reply.body.take(), coding, charge);
+    if !is_short(&reply.body)
+        && let Some(charge) = memory::take(request.holder(), encoding.memory_for(&reply.body))
+    {
+        reply.body = encoding
+            .compress(reply.body.take(), is_service, charge)
+            .map_err(Refusal::configuration)?;
         reply.headers.remove(Known::ContentLength);
-        reply.headers.append(Known::ContentEncoding, coding.name());
+        reply.headers.append(Known::ContentEncoding, FieldValue::trusted(encoding.name()));
         // Ranges and strong tags refer to the backend's bytes (RFC 9110, 8.8.1 and 14.1.2).
         reply.headers.remove("accept-ranges");
         if let Some(tag) = weak_etag(&reply.headers) {
@@ -298,6 +89,21 @@ pub(crate) async fn deflate(reply: &mut Reply, outcome: &Outcome) -> Result<(), 
     Ok(())
 }
 
+/// Whether a request is for a service that compresses.
+pub(crate) fn is_of_service(context: &Context) -> bool {
+    context.deployed().is_some_and(|it| it.minimum_compression.is_some() && it.service.is_some())
+}
+
+/// The coding in which a caller gets compressed responses.
+pub(crate) fn chosen(context: &Context) -> Option<Encoding> {
+    let headers = &context.head().headers;
+    match is_of_service(context) {
+        _ if headers.lists(Known::CacheControl, "no-transform") => None,
+        true => negotiated(headers.all(Known::AcceptEncoding).filter_map(FieldValue::text)),
+        false => headers.last_text(Known::AcceptEncoding).and_then(preferred),
+    }
+}
+
 /// Whether a response's headers permit another content coding (RFC 9110, 7.7).
 fn may_transform(headers: &Headers) -> bool {
     !headers.has(Known::ContentEncoding)
@@ -305,109 +111,56 @@ fn may_transform(headers: &Headers) -> bool {
         && !OF_EXACT_BYTES.iter().any(|name| headers.has(name))
 }
 
+/// Whether a response is text. An event stream would keep an encoder's memory for as long as it is open.
+fn is_compressible(headers: &Headers) -> bool {
+    let media = headers.last_text(Known::ContentType).and_then(|it| it.split(';').next());
+    let media = media.unwrap_or_default().trim().to_ascii_lowercase();
+    media != "text/event-stream"
+        && (media.starts_with("text/") || COMPRESSIBLE.iter().any(|it| media.ends_with(it)))
+}
+
 /// The weak form of a response's `ETag`, if the tag is strong.
 fn weak_etag(headers: &Headers) -> Option<String> {
     headers.last_text(Known::Etag).filter(|tag| tag.starts_with('"')).map(|tag| format!("W/{tag}"))
 }
 
-/// The coding that an `Accept-Encoding` prefers, if we have it. Of equals the first counts.
-fn preferred(header: &str) -> Option<Coding> {
-    let mut best = (None, 0.0);
-    for entry in header.split(',') {
+/// The codings in an `Accept-Encoding`, each with its weight.
+fn weighted(header: &str) -> impl Iterator<Item = (&str, f32)> {
+    header.split(',').map(|entry| {
         let (name, weight) = entry.split_once(';').unwrap_or((entry, "q=1"));
         let weight = weight
             .trim()
-            .strip_prefix("q=")
-            .and_then(|weight| weight.parse::<f32>().ok())
-            .unwrap_or(0.0);
-        if weight > best.1 {
-            best = (Coding::named(name), weight);
+            .strip_prefix(['q', 'Q'])
+            .and_then(|it| it.strip_prefix('=')?.parse().ok());
+        (name.trim(), weight.unwrap_or(0.0))
+    })
+}
+
+/// The coding that an `Accept-Encoding` prefers, if a REST API has it. Of equals the first counts.
+fn preferred(header: &str) -> Option<Encoding> {
+    let (name, _) =
+        weighted(header).fold(("", 0.0), |best, it| if it.1 > best.1 { it } else { best });
+    [Encoding::Gzip, Encoding::Deflate].into_iter().find(|it| it.name().eq_ignore_ascii_case(name))
+}
+
+/// The best of a service's codings that a caller accepts. Of equals the most efficient counts.
+fn negotiated<'a>(lines: impl Iterator<Item = &'a str>) -> Option<Encoding> {
+    const NAMES: [&str; 5] = ["zstd", "br", "gzip", "*", "identity"];
+    let mut weights = [None; NAMES.len()];
+    for (name, weight) in lines.flat_map(weighted) {
+        if let Some(at) = NAMES.iter().position(|it| it.eq_ignore_ascii_case(name)) {
+            weights[at] = Some(weight);
         }
     }
-    best.0
-}
-
-enum Encoder {
-    Gzip(GzEncoder<Vec<u8>>),
-    Deflate(ZlibEncoder<Vec<u8>>),
-}
-
-impl Encoder {
-    fn new(coding: Coding) -> Self {
-        match coding {
-            Coding::Gzip => Self::Gzip(GzEncoder::new(Vec::new(), Compression::default())),
-            Coding::Deflate => Self::Deflate(ZlibEncoder::new(Vec::new(), Compression::default())),
-        }
-    }
-
-    /// Compresses a piece, and returns the output so far.
-    fn write(&mut self, piece: &[u8]) -> io::Result<Bytes> {
-        let out = match self {
-            Self::Gzip(encoder) => encoder.write_all(piece).map(|()| encoder.get_mut())?,
-            Self::Deflate(encoder) => encoder.write_all(piece).map(|()| encoder.get_mut())?,
-        };
-        Ok(Bytes::from(std::mem::take(out)))
-    }
-
-    /// Returns the rest of the output.
-    fn finish(self) -> io::Result<Bytes> {
-        let out = match self {
-            Self::Gzip(encoder) => encoder.finish()?,
-            Self::Deflate(encoder) => encoder.finish()?,
-        };
-        Ok(Bytes::from(out))
-    }
-}
-
-/// Compresses a body while it is sent.
-fn deflated(body: Body, coding: Coding, charge: Charge) -> Body {
-    let bytes: ByteStream = match body {
-        Body::Empty => return Body::Empty,
-        Body::Whole(bytes) if bytes.len() <= AT_ONCE => {
-            return Body::Whole(deflated_at_once(&bytes, coding));
-        }
-        Body::Whole(bytes) => Box::pin(stream::unfold(bytes, |mut left| async {
-            if left.is_empty() {
-                return None;
-            }
-            Some((Ok(left.split_to(left.len().min(AT_ONCE))), left))
-        })),
-        Body::Stream { bytes, .. } => bytes,
-    };
-    let state = Some((bytes, Encoder::new(coding), charge));
-    let bytes: Pin<Box<dyn Stream<Item = Result<Bytes, BodyError>>>> =
-        Box::pin(stream::try_unfold(state, |state| async {
-            let Some((mut bytes, mut encoder, charge)) = state else { return Ok(None) };
-            let failed = |error: io::Error| BodyError::Broken(error.to_string());
-            loop {
-                match bytes.next().await {
-                    Some(piece) => {
-                        let mut out = Vec::new();
-                        for part in piece?.chunks(PIECE) {
-                            out.extend_from_slice(&encoder.write(part).map_err(failed)?);
-                            // A large body must not block the worker.
-                            if part.len() == PIECE {
-                                tokio::task::yield_now().await;
-                            }
-                        }
-                        let out = Bytes::from(out);
-                        if !out.is_empty() {
-                            return Ok(Some((out, Some((bytes, encoder, charge)))));
-                        }
-                    }
-                    None => return Ok(Some((encoder.finish().map_err(failed)?, None))),
-                }
-            }
-        }));
-    Body::Stream { length: None, bytes }
-}
-
-fn deflated_at_once(bytes: &Bytes, coding: Coding) -> Bytes {
-    let mut encoder = Encoder::new(coding);
-    // Writing to memory does not fail.
-    let start = encoder.write(bytes).unwrap_or_default();
-    let end = encoder.finish().unwrap_or_default();
-    if start.is_empty() { end } else { Bytes::from([start, end].concat()) }
+    let [zstd, brotli, gzip, any, identity] = weights;
+    // A client that sends `*` may lack the newer codings.
+    let offers = [
+        (Some(Encoding::Zstd), zstd),
+        (Some(Encoding::Brotli), brotli),
+        (Some(Encoding::Gzip), gzip.or(any)),
+        (None, identity),
+    ];
+    offers.into_iter().fold((None, Some(0.0)), |best, it| if it.1 > best.1 { it } else { best }).0
 }
 
 #[cfg(test)]
@@ -416,46 +169,26 @@ mod tests {
 
     #[test]
     fn the_coding_that_callers_want_most_is_taken() {
-        for (header, expected) in [
-            ("gzip", Some(Coding::Gzip)),
-            ("GZIP", Some(Coding::Gzip)),
-            ("deflate, gzip", Some(Coding::Deflate)),
-            ("deflate;q=0.5, gzip;q=0.8", Some(Coding::Gzip)),
-            ("br, gzip;q=0.9", None),
-            ("gzip;q=0.9, identity", None),
-            ("gzip;q=0", None),
-            ("*", None),
-            ("identity;q=0.5, gzip;q=x", None),
-            ("", None),
+        for (header, of_rest_api, of_service) in [
+            ("gzip", "gzip", "gzip"),
+            ("GZIP", "gzip", "gzip"),
+            ("deflate, gzip", "deflate", "gzip"),
+            ("gzip, deflate, br, zstd", "gzip", "zstd"),
+            ("deflate;q=0.5, gzip; Q=0.8", "gzip", "gzip"),
+            ("br, gzip;q=0.9", "", "br"),
+            ("zstd;q=0, br;q=0.1, gzip;q=0.1", "", "br"),
+            ("gzip;q=0.9, identity", "", ""),
+            ("gzip;q=0, *", "", ""),
+            ("*", "", "gzip"),
+            ("identity;q=0.5, gzip;q=x", "", ""),
+            ("", "", ""),
         ] {
-            assert_eq!(preferred(header), expected, "{header}");
-        }
-    }
-
-    #[test]
-    fn what_is_deflated_is_inflated_again() {
-        for coding in [Coding::Gzip, Coding::Deflate] {
-            let body = Bytes::from("text ".repeat(1000));
-            let short = deflated_at_once(&body, coding);
-            assert!(short.len() < body.len() / 10);
-            assert_eq!(inflated(&short, coding, 5000).ok().as_ref(), Some(&body));
+            let found = [preferred(header), negotiated([header].into_iter())];
             assert_eq!(
-                inflated(&short, coding, 4999).err().map(|refusal| refusal.status.as_u16()),
-                Some(413)
-            );
-            let cut = &short[..short.len() - 9];
-            assert_eq!(
-                inflated(cut, coding, 5000).err().map(|refusal| refusal.status.as_u16()),
-                Some(415)
-            );
-            assert_eq!(
-                inflated(b"none", coding, 5000).err().map(|refusal| refusal.status.as_u16()),
-                Some(415)
+                found.map(|it| it.map_or("", Encoding::name)),
+                [of_rest_api, of_service],
+                "{header}"
             );
         }
-        let members = [&b"one "[..], b"two"]
-            .map(|part| deflated_at_once(&Bytes::from_static(part), Coding::Gzip));
-        let whole = inflated(&members.concat(), Coding::Gzip, 7);
-        assert_eq!(whole.ok().as_deref(), Some(&b"one two"[..]));
     }
 }

@@ -6,7 +6,7 @@ use std::io::Write;
 use flate2::Compression;
 use flate2::write::{GzEncoder, ZlibEncoder};
 
-use super::compression::{Coding, inflated};
+use super::decompression::{Coding, inflated};
 use turnpike_fuzz::{Dice, Target};
 
 const WORDS: &[&str] = &[

@@ -40,6 +40,20 @@ pub(crate) fn remove_lookalikes(mappings: &Mappings, headers: &mut Headers) {
     }
 }
 
+/// Gives a response that no integration has made the headers of a service's route, or else of the service.
+pub(crate) fn change_own_response(headers: &mut Headers, context: &Context) {
+    let Some(service) = context.deployed().and_then(|it| it.service.as_ref()) else { return };
+    let mappings = match context.method().and_then(|it| it.target()) {
+        Some(target) => target.responses.last().map(|it| &it.1),
+        None => Some(&service.response),
+    };
+    let mut changed = Changed { headers: std::mem::take(headers), ..Changed::default() };
+    let message = Message { context, path: "", headers: &Headers::default(), body: &Body::Empty };
+    // A file's header names are valid, and no other mapping can fail without a body.
+    let _ = mappings.map(|it| message.apply(it, &mut changed));
+    *headers = changed.headers;
+}
+
 /// What mappings change.
 #[derive(Default)]
 pub(crate) struct Changed<'a> {

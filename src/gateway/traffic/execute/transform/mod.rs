@@ -3,6 +3,8 @@
 pub(super) mod body_search;
 pub(super) mod compression;
 pub(super) mod content;
+pub(super) mod decompression;
+mod encoder;
 #[cfg(test)]
 mod fuzz;
 pub(super) mod http_mapping;

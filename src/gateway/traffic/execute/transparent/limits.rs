@@ -22,7 +22,10 @@ fn capped<T: Ord + Copy>(value: T, cap: Option<T>) -> T {
 #[inline]
 pub(in crate::execute) fn body_limit(context: &Context, usual: u64) -> u64 {
     match context.kind.public().and_then(|_| context.deployed()?.transparency()) {
-        Some(settings) => capped(settings.max_request, context.owner().caps.request),
+        Some(settings) => {
+            let own = context.method().and_then(|it| it.rules()?.max_body);
+            capped(own.unwrap_or(settings.max_request), context.owner().caps.request)
+        }
         None => usual,
     }
 }
@@ -85,16 +88,22 @@ pub(in crate::execute) fn exceeded_limit(refusal: &Refusal, context: &Context) -
 
 #[cold]
 fn describe(refusal: &Refusal, context: &Context) -> Option<String> {
-    let settings = context.deployed()?.transparency()?;
+    let deployed = context.deployed().filter(|it| it.transparency().is_some())?;
+    let setting = |key: &str, tag: &str| match deployed.service {
+        Some(_) => format!("limits.{key}"),
+        None => format!("the API's tag {tag}"),
+    };
     if let Some(limit) = refusal.body_limit() {
-        let setting = match limit == settings.max_request {
-            true => format!("the API's tag {MAX_REQUEST_TAG}"),
-            false => "the node's --max-request-mib".to_owned(),
+        let setting = match context.owner().caps.request == Some(limit) {
+            true => "the node's --max-request-mib".to_owned(),
+            false => setting("body", MAX_REQUEST_TAG),
         };
-        return Some(format!(
-            "The request is larger than {} MiB, the limit in {setting}",
-            limit >> 20
-        ));
+        let size = if limit.is_multiple_of(1 << 20) {
+            format!("{} MiB", limit >> 20)
+        } else {
+            format!("{limit} bytes")
+        };
+        return Some(format!("The request is larger than {size}, the limit in {setting}"));
     }
     let CompiledIntegration::Http(http) = &context.method()?.integration else { return None };
     let forwarding = http.forwarding.as_deref()?;
@@ -103,9 +112,9 @@ fn describe(refusal: &Refusal, context: &Context) -> Option<String> {
         _ if refusal.is_stalled_upload() => match pause(forwarding, context) {
             Some(longest) => ("caller", longest),
             None => {
+                let setting = setting("timeout", TIMEOUT_TAG);
                 return Some(format!(
-                    "The upload was too slow for an anonymous caller, unless the API has the tag \
-                     {TIMEOUT_TAG}"
+                    "The upload was too slow for an anonymous caller, unless {setting} is set"
                 ));
             }
         },
@@ -114,7 +123,7 @@ fn describe(refusal: &Refusal, context: &Context) -> Option<String> {
     let setting = match context.owner().caps.timeout {
         Some(cap) if cap == limit => "the node's --max-integration-timeout-ms".to_owned(),
         _ if !http.has_default_timeout => "the integration's timeoutInMillis".to_owned(),
-        _ => format!("the API's tag {TIMEOUT_TAG}"),
+        _ => setting("timeout", TIMEOUT_TAG),
     };
     Some(format!(
         "The {subject} sent nothing for {} s, the limit in {setting}",

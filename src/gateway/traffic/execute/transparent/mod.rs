@@ -6,6 +6,7 @@
 mod limits;
 mod location;
 mod own_host;
+mod own_response;
 mod request;
 
 pub(super) use limits::{
@@ -13,4 +14,5 @@ pub(super) use limits::{
 };
 pub(super) use location::correct_locations;
 pub(super) use own_host::{fall_back_to_own_host, readdress};
+pub(super) use own_response::own_response;
 pub(super) use request::{begin_exchange, complete, enter, request_headers};

@@ -15,7 +15,7 @@ use http::Method;
 use tokio::time::{Instant, timeout_at};
 
 use super::state::Outcome;
-use super::transform::compression;
+use super::transform::decompression;
 use super::{Execute, endpoint};
 use crate::ids;
 use crate::message::{Head, Peer, Refusal, Request};
@@ -69,7 +69,7 @@ impl Execute {
             let Reply { status, headers, body } = reply;
             let (mut body, mut is_complete) = read_start(body, deadline).await;
             let coding = headers.last_text(Known::ContentEncoding).unwrap_or_default();
-            if let Some((plain, is_whole)) = compression::inflate_start(&body, coding, MAX_BODY) {
+            if let Some((plain, is_whole)) = decompression::inflate_start(&body, coding, MAX_BODY) {
                 (body, is_complete) = (plain, is_complete && is_whole);
             }
             let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();

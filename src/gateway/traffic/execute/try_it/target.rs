@@ -166,5 +166,5 @@ fn sides(stage: &CompiledStage) -> [&Deployed; 2] {
 }
 
 fn is_endpoint_disabled(stage: &CompiledStage) -> bool {
-    sides(stage).iter().any(|side| side.endpoint_disabled)
+    !stage.only_hosts.is_empty() || sides(stage).iter().any(|side| side.endpoint_disabled)
 }

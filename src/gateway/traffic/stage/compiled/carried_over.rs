@@ -15,6 +15,7 @@ use crate::stage::canary::Side;
 use crate::stage::measurement::Measurement;
 use crate::stage::throttle::{Buckets, MethodSettings, setting};
 use crate::stage::throttles::Throttles;
+use crate::usage::AddressRates;
 use turnpike_catalog::Error;
 use turnpike_model::http::{self, RouteKey, RouteSettings};
 use turnpike_model::id::{ApiId, DeploymentId, StageName};
@@ -151,6 +152,11 @@ impl CarriedOver {
     /// The bucket of a service, or of some of its routes.
     pub(super) fn service_bucket(&mut self, rate: &RouteRate) -> Option<Arc<Bucket>> {
         self.buckets.of_service(rate)
+    }
+
+    /// The node's counts for the limits of addresses.
+    pub(super) fn address_rates(&self) -> AddressRates {
+        self.buckets.throttles.addresses.clone()
     }
 
     /// How the stage caches the responses of an HTTP API's route. Not at all if its authorizer has no

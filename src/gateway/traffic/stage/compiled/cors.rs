@@ -50,7 +50,10 @@ impl CompiledCors {
         if !is_public || origin.is_none() {
             add("vary", "origin");
         }
-        let Some(origin) = origin.filter(|origin| self.allows_origin(origin)) else { return };
+        let Some(origin) = origin.filter(|origin| Cors::includes(&self.0.allow_origins, origin))
+        else {
+            return;
+        };
         if Self::is_preflight(request) {
             let Some((methods, headers)) = self.granted(request) else { return };
             add("access-control-allow-methods", &methods);
@@ -65,13 +68,6 @@ impl CompiledCors {
         if self.0.allow_credentials == Some(true) {
             add("access-control-allow-credentials", "true");
         }
-    }
-
-    fn allows_origin(&self, origin: &str) -> bool {
-        listed(&self.0.allow_origins).iter().any(|allowed| match allowed.strip_suffix('*') {
-            Some(scheme @ ("" | "http://" | "https://")) => origin.starts_with(scheme),
-            _ => allowed.eq_ignore_ascii_case(origin),
-        })
     }
 
     /// The verbs and headers that a preflight request is told, if all that it asks for is allowed.

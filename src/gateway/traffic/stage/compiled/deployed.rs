@@ -14,6 +14,7 @@ use super::method::{CompiledMethod, Models, Shared, StageSettings};
 use super::preflights::OpenPreflights;
 use super::resource_policy::CompiledPolicy;
 use super::routes::Routes;
+use super::service_rules::ServiceRules;
 use crate::stage::router::{Found, Router};
 use turnpike_http::client::{Identity, Kinds, Upstream};
 use turnpike_http::{Headers, Known};
@@ -84,6 +85,8 @@ pub struct Deployed {
     pub http: Option<Box<HttpApi>>,
     /// How its methods or routes are protected.
     pub(crate) guards: Guards,
+    /// The rules of a service.
+    pub(crate) service: Option<Box<ServiceRules>>,
 }
 
 impl Deployed {
@@ -139,6 +142,7 @@ impl Deployed {
             size: shared.size,
             router,
             guards: Guards::new(&all, MethodGuard::of_methods(snapshot, variables), false),
+            service: None,
             routes: None,
             http: None,
         }
@@ -232,6 +236,7 @@ impl Deployed {
             size: snapshot.routes.len(),
             router: Router::default(),
             guards: Guards::default(),
+            service: None,
             routes: None,
             http: None,
         }

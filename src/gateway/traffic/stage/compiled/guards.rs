@@ -11,7 +11,7 @@ use crate::stage::{Bucket, Table};
 use turnpike_mapping::guards::{CalledProgram, MethodGuard};
 use turnpike_mapping::http_parameters::{Action, Change};
 use turnpike_mapping::path;
-use turnpike_model::rest::{PathPart, Verb};
+use turnpike_model::rest::Verb;
 
 /// Maximum number of pairs of programs that a request compares. Larger APIs count as sharing one.
 const MAX_PROGRAM_PAIRS: usize = 4096;
@@ -60,6 +60,7 @@ impl Guards {
         let are_several = methods.len() > 1;
         let have_rates = are_several && methods.iter().any(|it| it.own_throttle().is_some());
         let have_keys = are_several && methods.iter().any(|it| it.api_key_required);
+        let have_rules = methods.iter().any(|it| it.rules().is_some());
         let hide_headers = methods.iter().any(|it| it.hidden_headers(None).next().is_some());
         Self {
             are_mixed,
@@ -69,7 +70,10 @@ impl Guards {
                 || guards.iter().any(|it| it.is_protected() || it.controls_parameters())
                 || methods.iter().any(|it| it.own_throttle().is_some()),
             programs: guards.iter().map(MethodGuard::program).cloned().collect(),
-            folded: (are_mixed || have_rates || have_keys || hide_headers && are_several)
+            folded: (are_mixed
+                || have_rates
+                || have_keys
+                || (hide_headers || have_rules) && are_several)
                 .then(|| Box::new(Folded::new(methods, guards, get_includes_head))),
         }
     }
@@ -115,9 +119,8 @@ impl Folded {
         methods.sort_by_key(|method| !folded.guard(method).is_protected());
         for method in methods {
             let path = &method.resource_path;
-            let is_literal = |part: &&str| !PathPart::parse(part).is_variable();
-            folded.has_capitals |=
-                path.split('/').filter(is_literal).any(|part| fold(part) != part);
+            let mut literals = path.split('/').filter_map(|part| part.rsplit('}').next());
+            folded.has_capitals |= literals.any(|part| fold(part) != part);
             let is_last = method.route.is_some() && path.ends_with("+}");
             folded.routers[usize::from(is_last)].insert(
                 &fold(path),

@@ -2,11 +2,15 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use http::StatusCode;
 
+use crate::usage::AddressGate;
 use turnpike_aws::client::PrivateTarget;
-use turnpike_mapping::http_parameters::{Change, Direction, Piece, parse_value};
+use turnpike_mapping::http_parameters::{Action, Change, Direction, Piece, parse_value};
+use turnpike_mapping::path_template::PathTemplate;
 use turnpike_mapping::uri::Uri;
+use turnpike_model::access::Networks;
 use turnpike_model::http::{Integration, Subtype};
 use turnpike_model::rest::{IntegrationType, Strings};
 
@@ -18,6 +22,32 @@ pub struct HttpRoute {
     pub variables: Vec<String>,
     /// Its integration, which routes may share; `None` if it has none yet.
     pub target: Option<Arc<HttpTarget>>,
+    /// What only the route of a service can have.
+    pub(crate) rules: Option<Box<RouteRules>>,
+}
+
+/// The rules of a service's route.
+pub(crate) struct RouteRules {
+    /// The only addresses that may call.
+    pub(crate) allow: Option<Arc<Networks>>,
+    /// The limits of each address that replace the service's.
+    pub(crate) per_address: Option<Vec<AddressGate>>,
+    /// The limit of a request's body in bytes, if the routes differ in it.
+    pub(crate) max_body: Option<u64>,
+    /// The response, if no backend is called.
+    pub(crate) response: Option<OwnResponse>,
+}
+
+/// A response that the gateway makes for a route.
+pub(crate) enum OwnResponse {
+    Fixed(StatusCode, Bytes),
+    /// The origin is empty for a path within the service.
+    Redirect {
+        status: StatusCode,
+        origin: String,
+        path: PathTemplate,
+        fragment: String,
+    },
 }
 
 /// An integration of an HTTP API.
@@ -65,10 +95,17 @@ impl Payload {
 
 impl Mappings {
     /// The control plane admits no mapping that can't be read. Keys are sorted as they apply.
-    fn new(mappings: &Strings, direction: Direction, variables: &Strings) -> Self {
+    pub(super) fn new(mappings: &Strings, direction: Direction, variables: &Strings) -> Self {
         let compile = |(key, value): (&String, &String)| {
             let pieces = parse_value(value, direction, variables).unwrap_or_default();
-            Some((Change::parse(key, direction).ok()?, pieces))
+            let change = match key.as_str() {
+                // Only a service can have this mapping.
+                "remove:header.authorization" => {
+                    Change::Header(Action::Remove, "authorization".to_owned())
+                }
+                key => Change::parse(key, direction).ok()?,
+            };
+            Some((change, pieces))
         };
         Self(mappings.iter().filter_map(compile).collect())
     }

@@ -15,6 +15,7 @@ use super::templates::TemplateChoice;
 use crate::balancers::Via;
 use turnpike_http::RequestUri;
 use turnpike_http::client::{EndpointTls, Kinds, Origin};
+use turnpike_mapping::path_template::PathTemplate;
 use turnpike_mapping::uri::Uri;
 use turnpike_model::balancer::name_in_host;
 use turnpike_model::http::{self, SnapshotIntegration};
@@ -68,6 +69,8 @@ pub struct Forwarding {
     pub appends_path: bool,
     /// The path of the backend's URL that precedes the caller's path, without a trailing slash.
     pub base_path: String,
+    /// What takes the place of the caller's path, if the route is a service's.
+    pub rewrite: Option<PathTemplate>,
     /// Whether the backend has the route's path with a trailing slash, so that the route matches both.
     pub has_trailing_slash: bool,
     /// The `Host` that the backend gets.

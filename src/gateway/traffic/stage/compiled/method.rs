@@ -9,7 +9,7 @@ use http::StatusCode;
 
 use super::authorizer::CompiledAuthorizer;
 use super::cost::CompiledCost;
-use super::http_route::{HttpRoute, HttpTarget};
+use super::http_route::{HttpRoute, HttpTarget, OwnResponse, RouteRules};
 use super::integration::CompiledIntegration;
 use super::monitoring::Logging;
 use super::response_variables;
@@ -157,6 +157,17 @@ impl CompiledMethod {
     /// Its integration, if it is a route of an HTTP API.
     pub fn target(&self) -> Option<&HttpTarget> {
         self.route.as_ref()?.target.as_deref()
+    }
+
+    /// Its rules, if it is the route of a service and has any.
+    #[inline]
+    pub(crate) fn rules(&self) -> Option<&RouteRules> {
+        self.route.as_ref()?.rules.as_deref()
+    }
+
+    /// Its response, if it is the route of a service and has no backend.
+    pub(crate) fn own_response(&self) -> Option<&OwnResponse> {
+        self.rules()?.response.as_ref()
     }
 
     /// Whether it is the route `$default` of an HTTP API.

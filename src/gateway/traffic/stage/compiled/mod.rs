@@ -26,12 +26,14 @@ mod review;
 mod rights;
 mod routes;
 mod service;
+mod service_rules;
 mod side_metrics;
 mod sides;
+mod sources;
 mod templates;
 mod transparent;
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -42,22 +44,18 @@ use super::measurement::CompiledTrial;
 use super::stage_acl::StageAcl;
 use crate::authorizer::Permission;
 use crate::message::Head;
-use carried_over::SideContext;
 use kept_deployments::{Inputs, Settings};
-use method::{Models, Shared};
-use transparent::Credentials;
+use sources::{compile_methods, compile_routes};
 use turnpike_catalog::{Document, EncodedDocument, Error};
 use turnpike_http::client::{Identity, Kinds, Upstream};
-use turnpike_model::access::RoutePattern;
 use turnpike_model::connection::{ConnectionId, PASSTHROUGH_TAG, is_resumable, stream_lifetime};
-use turnpike_model::cost::Costs;
 use turnpike_model::http::{self, RouteSettings};
 use turnpike_model::id::{ApiId, DeploymentId, StageName, is_url_id};
 use turnpike_model::rest::{
-    self, Canary, History, Method, PastDeployment, Snapshot, SnapshotResource, Stage, Strings,
-    USAGE_IDENTIFIER_TAG, UsageIdentifier,
+    self, Canary, History, PastDeployment, Snapshot, Stage, Strings, USAGE_IDENTIFIER_TAG,
+    UsageIdentifier,
 };
-use turnpike_model::service::{BackendSecrets, DeployedApi};
+use turnpike_model::service::DeployedApi;
 use turnpike_observe::access_log::{AccessLog, needs_details};
 
 pub use authorizer::{CompiledAuthorizer, PermissionCache};
@@ -71,6 +69,7 @@ pub use deployed::Deployed;
 pub use gateway_responses::{CompiledGatewayResponse, GatewayResponses};
 pub use http_api::HttpApi;
 pub use http_route::{HttpRoute, HttpTarget, Mappings, Payload, TargetKind};
+pub(crate) use http_route::{OwnResponse, RouteRules};
 pub(crate) use integration::BackendCredential;
 pub use integration::{CompiledHttp, CompiledIntegration, CompiledMock, Forwarding, Host};
 pub use lambda::CompiledLambda;
@@ -83,6 +82,7 @@ pub use routes::{CONNECT, CompiledRoute, DISCONNECT, MessageModels, Routes};
 pub use service::CompiledAws;
 pub use side_metrics::SideMetrics;
 pub(super) use sides::Sides;
+pub(super) use sources::Sources;
 pub use templates::{Chosen, TemplateChoice, accepted, media_type};
 
 /// A stage as requests see it. Never changed, only replaced.
@@ -121,35 +121,12 @@ pub struct CompiledStage {
     pub(crate) stream_lifetime: Option<Duration>,
     /// A service's firewall, and then the web ACL that is associated. A request has to pass both.
     pub(crate) web_acls: Vec<StageAcl>,
+    /// The only domain names that serve a service; empty if all addresses do.
+    pub(crate) only_hosts: BTreeSet<String>,
     /// The settings in the API's current tags.
     pub(crate) api_tags: ApiTags,
     /// The metrics of requests to the stage's own deployment.
     metrics: SideMetrics,
-}
-
-/// What a stage is compiled from: stage and snapshots of an API of either version, all as of one
-/// commit.
-pub(super) struct Sources<'a, S, T> {
-    pub(super) api: &'a ApiId,
-    pub(super) stage: &'a S,
-    /// The snapshots are decoded only if they have to be compiled.
-    pub(super) base: EncodedDocument<T>,
-    pub(super) canary: Option<EncodedDocument<T>>,
-    /// The credentials for the backends of a transparent API.
-    pub(super) secrets: BackendSecrets,
-    /// The settings of connections to backends.
-    pub(super) upstream: &'a Upstream,
-    /// The client certificate for backends.
-    pub(super) identity: Option<Identity>,
-    /// The commits that wrote it and its key.
-    pub(super) certificate: Option<[u64; 2]>,
-}
-
-impl<S, T: Document> Sources<'_, S, T> {
-    /// The size of the snapshots, in bytes.
-    pub(super) fn size(&self) -> usize {
-        self.base.size() + self.canary.as_ref().map_or(0, EncodedDocument::size)
-    }
 }
 
 /// Compiles the deployment of one side.
@@ -170,6 +147,34 @@ struct Common<'a> {
     canary: Option<&'a Canary>,
     tags: &'a Strings,
     is_service: bool,
+}
+
+impl<'a> Common<'a> {
+    fn of_routes(
+        (api, stage): (&'a ApiId, &'a http::Stage),
+        deployment: &'a DeploymentId,
+        monitoring: &'a Monitoring,
+    ) -> Self {
+        let settings = stage.route_settings.values().chain([&stage.default_route_settings]);
+        Self {
+            api,
+            name: &stage.name,
+            deployment,
+            history: &stage.history,
+            variables: &stage.variables,
+            settings: Settings::Routes(
+                stage.default_route_settings.clone(),
+                stage.route_settings.clone(),
+                stage.cache(),
+            ),
+            is_traced: settings.into_iter().any(RouteSettings::is_traced),
+            monitoring,
+            access_log: stage.access_log.as_ref(),
+            canary: stage.canary.as_ref(),
+            tags: &stage.tags,
+            is_service: stage.service.is_some(),
+        }
+    }
 }
 
 impl CompiledStage {
@@ -209,30 +214,40 @@ impl CompiledStage {
         carried_over: &mut CarriedOver,
     ) -> Result<Self, Error> {
         let Sources { api, stage, .. } = *sources;
-        let settings = stage.route_settings.values().chain([&stage.default_route_settings]);
-        let common = Common {
-            api,
-            name: &stage.name,
-            deployment,
-            history: &stage.history,
-            variables: &stage.variables,
-            settings: Settings::Routes(
-                stage.default_route_settings.clone(),
-                stage.route_settings.clone(),
-                stage.cache(),
-            ),
-            is_traced: settings.into_iter().any(RouteSettings::is_traced),
-            monitoring: &Monitoring::of_routes(api, stage),
-            access_log: stage.access_log.as_ref(),
-            canary: stage.canary.as_ref(),
-            tags: &stage.tags,
-            is_service: stage.service.is_some(),
-        };
+        let monitoring = Monitoring::of_routes(api, stage);
+        let common = Common::of_routes((api, stage), deployment, &monitoring);
         let compile =
             |side, _: &EncodedDocument<DeployedApi>, inputs: &Inputs, kept: &mut CarriedOver| {
-                Ok(compile_routes(sides.get(side)?, sources, inputs, kept))
+                let tls = Kinds::new(sources.upstream, sources.identity.as_ref());
+                Ok(compile_routes(sides.get(side)?, (api, stage, tls), inputs, kept))
             };
         Self::compile(sources, &common, &compile, carried_over)
+    }
+
+    /// Compiles a service that is not stored, without secrets and web ACLs.
+    pub(super) fn unstored(
+        service: &DeployedApi,
+        stage: &http::Stage,
+        upstream: &Upstream,
+    ) -> Self {
+        let (api, deployment) = (&service.snapshot.api.id, DeploymentId::new(""));
+        let (monitoring, mut kept) = (Monitoring::default(), CarriedOver::default());
+        let common = Common::of_routes((api, stage), &deployment, &monitoring);
+        let (revision, variables, certificate, secrets, restriction, cache) = Default::default();
+        let (deployment, settings) = (deployment.clone(), common.settings.clone());
+        let inputs = Inputs {
+            deployment,
+            revision,
+            variables,
+            settings,
+            certificate,
+            secrets,
+            restriction,
+            cache,
+        };
+        let base =
+            compile_routes(service, (api, stage, Kinds::new(upstream, None)), &inputs, &mut kept);
+        Self::of(&common, Arc::new(base), None, &mut kept)
     }
 
     /// Compiles each side of a stage whose inputs have changed.
@@ -315,6 +330,7 @@ impl CompiledStage {
             canary,
             usage_identifier,
             stream_lifetime: stream_lifetime(tags),
+            only_hosts: BTreeSet::new(),
             web_acls: Vec::new(),
             api_tags: ApiTags::default(),
         }
@@ -349,6 +365,7 @@ impl CompiledStage {
             is_function_url: false,
             names_key_sources: false,
             stream_lifetime: None,
+            only_hosts: BTreeSet::new(),
             web_acls: Vec::new(),
             api_tags: ApiTags::default(),
         }
@@ -455,76 +472,4 @@ fn overridden(variables: &Strings, canary: &Canary) -> Strings {
     let mut variables = variables.clone();
     variables.extend(canary.stage_variable_overrides.clone().unwrap_or_default());
     variables
-}
-
-/// Compiles a deployment of a REST API for one side of a stage.
-fn compile_methods(
-    snapshot: &Snapshot,
-    sources: &Sources<'_, Stage, Snapshot>,
-    inputs: &Inputs,
-    carried_over: &mut CarriedOver,
-) -> Deployed {
-    let Sources { api, stage, .. } = *sources;
-    let Inputs { deployment, variables, .. } = inputs;
-    let tls = (sources.upstream, sources.identity.as_ref());
-    let context = SideContext {
-        api,
-        stage: &stage.name,
-        settings: &stage.method_settings,
-        cached_as: inputs.cache.map(|(_, side)| side),
-        cache_key: KeyChoice::of(stage),
-        deployment,
-        variables,
-    };
-    let cache = |authorizer: &CompiledAuthorizer| {
-        Some(carried_over.permission_cache(deployment, authorizer))
-    };
-    let authorizers = authorizer::compile(snapshot, variables, cache);
-    let staged = |resource: &SnapshotResource, method: &Method| {
-        carried_over.method_settings(&context, resource, method)
-    };
-    Deployed::new(deployment.clone(), snapshot, variables, tls, authorizers, staged)
-}
-
-/// Compiles a deployment of an HTTP or a WebSocket API for one side of a stage.
-fn compile_routes(
-    DeployedApi { snapshot, service }: &DeployedApi,
-    sources: &Sources<'_, http::Stage, DeployedApi>,
-    inputs: &Inputs,
-    carried_over: &mut CarriedOver,
-) -> Deployed {
-    let (Sources { api, stage, .. }, Inputs { deployment, variables, .. }) = (sources, inputs);
-    let mut tls = Kinds::new(sources.upstream, sources.identity.as_ref());
-    let mut deployed = Deployed::without_routes(deployment, snapshot, variables);
-    if snapshot.api.protocol == http::Protocol::WebSocket {
-        let staged = |route: &http::Route| carried_over.route_settings(stage, &route.key);
-        deployed.routes = Some(Routes::new(snapshot, variables, &mut tls, staged));
-        return deployed;
-    }
-    let cache =
-        |authorizer: &CompiledAuthorizer| carried_over.permission_cache(deployment, authorizer);
-    let authorizers = authorizer::of_http_api(snapshot, variables, cache);
-    let costs = Costs::of(&snapshot.api.tags);
-    let mut shared = Shared { models: Models::default(), tls, authorizers, costs, size: 0 };
-    let cache = service.as_ref().map_or_else(|| stage.cache(), |it| it.cache.clone());
-    let staged = |route: &http::Route, authorizer: Option<&CompiledAuthorizer>| {
-        let mut staged = carried_over.route_settings(stage, &route.key).0;
-        staged.cache = cache.as_ref().and_then(|cache| {
-            carried_over.route_cache((api, &stage.name), (inputs, cache), &route.key, authorizer)
-        });
-        let own = service
-            .as_ref()
-            .and_then(|it| it.rate_of(it.routes.get(&RoutePattern::of_key(&route.key))?));
-        if let Some(rate) = own {
-            staged.throttle = carried_over.service_bucket(&rate);
-        }
-        staged
-    };
-    let credentials = Credentials { secrets: &sources.secrets, service: service.as_ref() };
-    let (api, guards) = HttpApi::new(snapshot, variables, &credentials, &mut shared, staged);
-    if let Some(open) = &mut deployed.open_preflights {
-        open.need_no_token = service.is_some();
-    }
-    (deployed.http, deployed.guards) = (Some(Box::new(api)), guards);
-    deployed
 }

@@ -2,38 +2,42 @@
 
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
 
 use super::integration::{BackendCredential, CompiledHttp, Forwarding, Host};
 use super::method::CompiledMethod;
+use super::service_rules::RuleCompiler;
 use turnpike_http::client::Origin;
 use turnpike_mapping::guards::MethodGuard;
+use turnpike_mapping::path_template::PathTemplate;
 use turnpike_mapping::uri::Uri;
-use turnpike_model::access::RoutePattern;
 use turnpike_model::http::{Integration, RouteKey};
 use turnpike_model::rest::{Strings, Verb};
-use turnpike_model::service::{BackendSecrets, Service, origin_of};
+use turnpike_model::service::{BackendSecrets, RouteAction, origin_of};
 use turnpike_model::transparent::{BackendHost, DEFAULT_TIMEOUT, Transparency};
 
 /// The credentials of a stage's backends.
 pub(super) struct Credentials<'a> {
     pub(super) secrets: &'a BackendSecrets,
     /// The service, whose routes say which of them get one.
-    pub(super) service: Option<&'a Service>,
+    pub(super) service: Option<&'a RuleCompiler<'a>>,
 }
 
 impl Credentials<'_> {
-    /// Keeps another spelling of a path from reaching its handler with another route's credential.
+    /// Keeps another spelling of a path from reaching its handler past a route's rules, or with another
+    /// route's credential.
     pub(super) fn protect(&self, methods: &[Arc<CompiledMethod>], guards: &mut [MethodGuard]) {
-        let has_several =
-            |it: &&Service| it.routes.values().any(|it| !it.credential_owner.is_empty());
-        let Some(service) = self.service.filter(has_several) else { return };
+        let Some(rules) = self.service else { return };
+        let has_several = rules.service.routes.values().any(|it| !it.credential_owner.is_empty());
         for (method, guard) in methods.iter().zip(guards) {
-            let pattern = RoutePattern { verb: method.verb, path: method.resource_path.clone() };
-            if let Some(route) = service.routes.get(&pattern)
-                && let Some(header) = &route.credential_header
-            {
+            let Some(route) = rules.route(RouteKey::Path(method.verb, &method.resource_path))
+            else {
+                continue;
+            };
+            rules.checks(route).for_each(|name| guard.add_check(name));
+            if let Some(header) = route.credential_header.as_ref().filter(|_| has_several) {
                 guard.add_credential(header, &route.credential_owner);
             }
         }
@@ -46,13 +50,12 @@ impl Credentials<'_> {
         settings: &Transparency,
     ) -> Option<(String, BackendCredential)> {
         let (header, owner, origins) = match self.service {
-            Some(service) => {
-                let (verb, path) = route.as_method();
-                let own = service.routes.get(&RoutePattern { verb, path: path.to_owned() })?;
+            Some(rules) => {
+                let own = rules.route(route)?;
                 (
                     own.credential_header.clone()?,
                     own.credential_owner.as_str(),
-                    service.origins_of(&own.backend),
+                    rules.service.origins_of(&own.backend),
                 )
             }
             None => {
@@ -92,19 +95,29 @@ pub(super) fn adapt(
     variables: &Strings,
 ) {
     let uri = integration.uri.as_deref().unwrap_or_default();
-    let base = route.base_in(uri);
+    let own = credentials.service.and_then(|it| it.route(route));
+    let base = own.map(|it| it.backend.as_str()).or_else(|| route.base_in(uri));
+    let rewrite = own.and_then(|it| match &it.action {
+        Some(RouteAction::Rewrite(template)) => {
+            Some(PathTemplate::new(template, route.as_method().1))
+        }
+        _ => None,
+    });
     if let Some(base) = base {
         http.uri = Uri::compile(base, variables);
         http.host = Host::of(&http.uri);
     }
     let base_path = base.and(http.uri.constant()).and_then(Origin::parse).map_or("", |it| it.1);
     let own_timeout = Some(http.call.timeout).filter(|_| !http.has_default_timeout);
-    let chosen_timeout = own_timeout.or(settings.timeout);
+    let of_route = own.and_then(|it| it.timeout_seconds).map(|it| Duration::from_secs(it.into()));
+    let chosen_timeout = own_timeout.or(of_route).or(settings.timeout);
     let default_host = if is_hosted(http) { BackendHost::Own } else { BackendHost::Public };
     http.forwarding = Some(Box::new(Forwarding {
         appends_path: base.is_some(),
         base_path: base_path.trim_end_matches('/').to_owned(),
-        has_trailing_slash: base.is_some() && uri.ends_with('/'),
+        rewrite,
+        has_trailing_slash: own
+            .map_or(base.is_some() && uri.ends_with('/'), |it| it.has_trailing_slash),
         host: settings.host.unwrap_or(default_host),
         rejected_host: ArcSwapOption::empty(),
         chosen_timeout,

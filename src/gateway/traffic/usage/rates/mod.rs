@@ -16,8 +16,9 @@
 //! owners, whose buckets refill at that side's share of the rate ([`membership`]).
 //!
 //! The rate-based rules of web ACLs count requests instead, and nodes report their counts to each
-//! other ([`rule_counts`]).
+//! other ([`rule_counts`]). A service's limits of addresses have owners again ([`address_rates`]).
 
+pub(super) mod address_rates;
 pub(super) mod candidates;
 pub(super) mod draw_messages;
 pub(super) mod key_rates;

@@ -2,5 +2,5 @@
 
 pub(in crate::execute) mod event;
 mod header_names;
-pub(super) mod proxy;
+pub(in crate::execute) mod proxy;
 pub(super) mod service;

@@ -7,7 +7,7 @@ use http::StatusCode;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use crate::execute::Backends;
-use crate::execute::endpoint::is_path;
+use crate::execute::endpoint::{check_lenient_path, is_path};
 use crate::execute::headers::{
     earlier_hops, is_of_hop, is_replaced, write_client, write_forwarded_hop,
 };
@@ -109,7 +109,7 @@ fn mapped_path(path: &str) -> Result<String, Refusal> {
 
 /// Origin, path and query by the integration's URL. The default route and the routes of a
 /// transparent API add the request's path.
-fn address<'c>(
+pub(in crate::execute) fn address<'c>(
     routed: &Routed,
     http: &CompiledHttp,
     context: &'c Context,
@@ -118,8 +118,16 @@ fn address<'c>(
         .uri
         .constant()
         .map_or_else(|| Cow::Owned(filled_in(&http.uri, context)), Cow::Borrowed);
-    let (origin, mut path, own) = split_uri(&url, &http.host)?;
+    let (origin, mut path, mut own) = split_uri(&url, &http.host)?;
+    let rewritten;
     let appended = match http.forwarding.as_ref().zip(context.kind.public()) {
+        Some((forwarding, public)) if let Some(template) = &forwarding.rewrite => {
+            rewritten = template.render(&public.path);
+            // A variable next to other text can form a dot segment that the request did not have.
+            check_lenient_path(&rewritten.0)?;
+            own = &rewritten.1;
+            Some(&*rewritten.0)
+        }
         Some((forwarding, public)) => forwarding.appends_path.then_some(&*public.path),
         None => routed.method.is_default_route().then_some(&*routed.path),
     };

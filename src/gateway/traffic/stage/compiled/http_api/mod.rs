@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::authorizer::CompiledAuthorizer;
 use super::guards::Guards;
-use super::http_route::{HttpRoute, HttpTarget};
+use super::http_route::{HttpRoute, HttpTarget, RouteRules};
 use super::integration::CompiledIntegration;
 use super::method::{CompiledMethod, Shared, StageSettings};
 use super::routes::{model_text, required};
@@ -38,7 +38,10 @@ impl HttpApi {
         shared: &mut Shared<'_>,
         mut staged: impl FnMut(&Route, Option<&CompiledAuthorizer>) -> StageSettings,
     ) -> (Self, Guards) {
-        let transparency = Transparency::of(&snapshot.api.tags);
+        let mut transparency = Transparency::of(&snapshot.api.tags);
+        if let Some((settings, service)) = transparency.as_mut().zip(credentials.service) {
+            settings.max_request = service.longest_body();
+        }
         let [full, greedy] = [(); 2].map(|()| Router::new(transparency.is_some()));
         let (mut api, mut all) = (Self { full, greedy, default: None, transparency }, Vec::new());
         let compile = |known: &'s SnapshotIntegration| {
@@ -70,21 +73,32 @@ impl HttpApi {
                     variables,
                 );
             }
-            let method =
-                Arc::new(method((route, key), target, integration, snapshot, shared, &mut staged));
+            let rules = credentials.service.and_then(|it| it.of_route(key));
+            let method = Arc::new(method(
+                (route, key, rules),
+                target,
+                integration,
+                snapshot,
+                shared,
+                &mut staged,
+            ));
             all.extend(method.target().map(|_| Arc::clone(&method)));
-            match key {
-                RouteKey::Default => api.default = Some(method),
-                RouteKey::Path(verb, path) if path.ends_with("+}") => {
-                    api.greedy.insert(&pattern(path), verb, method)
-                }
-                RouteKey::Path(verb, path) => api.full.insert(&pattern(path), verb, method),
-            }
+            api.insert(key, method);
         }
         let mut guards = MethodGuard::of_routes(snapshot, variables);
         credentials.protect(&all, &mut guards);
         let guards = Guards::new(&all, guards, api.transparency.is_some());
         (api, guards)
+    }
+
+    fn insert(&mut self, key: RouteKey<'_>, method: Arc<CompiledMethod>) {
+        match key {
+            RouteKey::Default => self.default = Some(method),
+            RouteKey::Path(verb, path) if path.ends_with("+}") => {
+                self.greedy.insert(&pattern(path), verb, method)
+            }
+            RouteKey::Path(verb, path) => self.full.insert(&pattern(path), verb, method),
+        }
     }
 
     /// All routes.
@@ -133,7 +147,10 @@ impl HttpApi {
     ) -> Option<Found<'_, Arc<CompiledMethod>>> {
         self.transparency.as_ref()?;
         let found = self.full.find_exactly(path.strip_suffix('/')?, verb)?;
-        found.method.integration.forwarding()?.has_trailing_slash.then_some(found)
+        let forwarding = found.method.integration.forwarding();
+        forwarding
+            .map_or(found.method.own_response().is_some(), |it| it.has_trailing_slash)
+            .then_some(found)
     }
 
     /// The route with the path and verb that its metrics have.
@@ -160,14 +177,18 @@ fn is_other_method(method: &str, settings: &Transparency) -> bool {
 /// The path of a route with its literal segments as requests have them.
 fn pattern(path: &str) -> String {
     let segment = |segment| match PathPart::parse(segment) {
-        PathPart::Literal(text) => path::encoded(&path::decoded(text)).into_owned(),
-        PathPart::Variable(_) | PathPart::Greedy(_) => str::to_owned(segment),
+        PathPart::Literal(text) if PathPart::suffixed(text).is_none() => {
+            path::encoded(&path::decoded(text)).into_owned()
+        }
+        PathPart::Literal(_) | PathPart::Variable(_) | PathPart::Greedy(_) => {
+            str::to_owned(segment)
+        }
     };
     path.split('/').map(segment).collect::<Vec<_>>().join("/")
 }
 
 fn method(
-    (route, key): (&Route, RouteKey<'_>),
+    (route, key, rules): (&Route, RouteKey<'_>, Option<Box<RouteRules>>),
     target: Option<(&SnapshotIntegration, Arc<HttpTarget>)>,
     integration: CompiledIntegration,
     snapshot: &Snapshot,
@@ -175,14 +196,14 @@ fn method(
     staged: &mut impl FnMut(&Route, Option<&CompiledAuthorizer>) -> StageSettings,
 ) -> CompiledMethod {
     let (verb, path) = key.as_method();
-    let names = path.split('/').filter_map(|segment| match PathPart::parse(segment) {
-        PathPart::Variable(name) | PathPart::Greedy(name) => Some(name.to_owned()),
-        PathPart::Literal(_) => None,
-    });
+    let names = path.split('/').filter_map(PathPart::name_in).map(str::to_owned);
     let authorizer = route.authorizer.as_ref().and_then(|id| shared.authorizers.get(id)).cloned();
     let (stored, target) = target.unzip();
     let mut staged = staged(route, authorizer.as_deref());
-    staged.cache.take_if(|_| integration.streams() && integration.forwarding().is_none());
+    let has_own_response = rules.as_ref().is_some_and(|it| it.response.is_some());
+    staged.cache.take_if(|_| {
+        has_own_response || integration.streams() && integration.forwarding().is_none()
+    });
     let statuses =
         integration.responses().into_iter().flatten().filter_map(|response| response.status);
     let model = |(content_type, name): (&String, &String)| {
@@ -215,6 +236,7 @@ fn method(
             key: route.key.clone(),
             variables: names.collect(),
             target,
+            rules,
         })),
     }
 }
