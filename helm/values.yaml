@@ -75,12 +75,13 @@ encryptionSecret: ""
 # NAME.pem and a NAME.key for each certificate. If set, nodes also serve TLS.
 tlsSecret: ""
 
-# API files (docs/api-file.md) by name, each as settings or as text. A Job applies them after each
-# installation, upgrade and rollback. Removing one does not delete its API.
+# API files (docs/api-file.md) by name, each as settings or as text. A Job applies them together
+# after each installation, upgrade and rollback.
 apis: {}
 apply:
   environment: "" # for the files that have environments
   files: {} # the text of the files that they name, such as openapi.json
+  prune: false # whether removing an entry deletes its API
   wait: false # whether the release waits for rollouts, and fails if one is rolled back
   removePlansWithKeys: false # whether a file may drop a plan whose keys then stop working
   allowUnprotected: false # whether a file may let more callers in by omitting a setting

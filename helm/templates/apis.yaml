@@ -9,7 +9,9 @@
 {{- $patient := append $env (dict "name" "TURNPIKE_UPGRADE_TIMEOUT" "value" "1h") }}
 apiVersion: v1
 kind: ConfigMap
-{{ include "turnpike.metadata" (dict "chart" $ "name" $map) }}
+{{- /* The annotation of a client-side apply would limit the files to 256 KiB. */}}
+{{- $sync := dict "argocd.argoproj.io/sync-options" "ServerSideApply=true" }}
+{{ include "turnpike.metadata" (dict "chart" $ "name" $map "annotations" $sync) }}
 data:
   {{- range $file, $text := $options.files }}
   {{ quote $file }}: {{ toJson $text }}
@@ -17,7 +19,12 @@ data:
   {{- range $api, $file := . }}
   {{- $text := $file }}
   {{- if not (kindIs "string" $file) }}
-  {{- $text = toPrettyJson (merge (deepCopy $file) (dict "name" $api)) }}
+  {{- /* An entry that has only plans and a portal is the file without a name. */}}
+  {{- $own := omit $file "plans" "portal" "environments" }}
+  {{- range $file.environments }}
+  {{- if kindIs "map" . }}{{ $own = merge (dict) $own (omit . "plans" "portal") }}{{ end }}
+  {{- end }}
+  {{- $text = toPrettyJson (ternary $file (merge (deepCopy $file) (dict "name" $api)) (empty $own)) }}
   {{- end }}
   {{ printf "%s.api.yaml" $api | quote }}: {{ toJson $text }}
   {{- end }}
@@ -35,10 +42,8 @@ spec:
   backoffLimit: 8
   podFailurePolicy:
     rules:
-      {{- range $api, $_ := . }}
       - action: FailJob
-        onExitCodes: {containerName: {{ quote (print "api-" $api) }}, operator: In, values: [1, 2]}
-      {{- end }}
+        onExitCodes: {containerName: apply, operator: In, values: [1, 2]}
   template:
     {{- $volume := dict "name" "apis" "configMap" (dict "name" $map) }}
     {{- include "turnpike.clientPod" (dict "chart" $ "volumes" (list $volume)) | nindent 4 }}
@@ -48,20 +53,16 @@ spec:
           args: {{ toJson (list "cluster" "status" (printf "--check-voters=%d" (int $.Values.voters.replicas)) $admin) }}
           {{- include "turnpike.container" (dict "chart" $ "section" "jobs" "env" $env) | nindent 10 }}
       containers:
-        {{- range $api, $file := . }}
-        {{- $args := list "apply" (printf "/apis/%s.api.yaml" $api) "--yes" $admin }}
-        {{- $settings := $file }}
-        {{- if kindIs "string" $file }}{{ $settings = fromYaml $file }}{{ end }}
-        {{- if and $options.environment (hasKey $settings "environments") }}
-        {{- $args = append $args (print "--env=" $options.environment) }}
-        {{- end }}
+        {{- $args := list "apply" "--yes" "--owner=helm" $admin }}
+        {{- with $options.environment }}{{ $args = append $args (print "--env=" .) }}{{ end }}
+        {{- if $options.prune }}{{ $args = append $args "--prune" }}{{ end }}
         {{- if $options.wait }}{{ $args = append $args "--wait" }}{{ end }}
         {{- if $options.removePlansWithKeys }}{{ $args = append $args "--remove-plans-with-keys" }}{{ end }}
         {{- if $options.allowUnprotected }}{{ $args = append $args "--allow-unprotected" }}{{ end }}
-        - name: {{ quote (print "api-" $api) }}
+        {{- range $api, $_ := . }}{{ $args = append $args (printf "/apis/%s.api.yaml" $api) }}{{ end }}
+        - name: apply
           args: {{ toJson $args }}
           terminationMessagePolicy: FallbackToLogsOnError
           {{- $mount := dict "name" "apis" "mountPath" "/apis" "readOnly" true }}
           {{- include "turnpike.container" (dict "chart" $ "section" "jobs" "env" $patient "mounts" (list $mount)) | nindent 10 }}
-        {{- end }}
 {{- end }}
