@@ -1,6 +1,7 @@
-"""Times `turnpike apply` on three nodes: small and large files, and a cluster with many services."""
+"""Times `turnpike apply` on three nodes: folders, small and large files, and a cluster with many services."""
 
 import argparse
+import collections
 import json
 import os
 import pathlib
@@ -9,7 +10,7 @@ import tempfile
 import time
 from collections.abc import Callable
 
-from api_files import ApiFile, Calling
+from api_files import ApiFile, Calling, Folder
 from conftest import Node, free_port, nodes
 from targets import Target
 
@@ -87,13 +88,59 @@ def measure(
     return result | {f"the last of {services} services": last}
 
 
+def folders(
+    cluster: list[Node], directory: pathlib.Path, rounds: int
+) -> dict[str, Figures]:
+    """Folders of 200 services on one host, each with a pool, routes, a test and a shared plan."""
+    urls = [f"http://{Target('127.0.0.1', free_port()).address}" for _ in range(2)]
+    routes = {
+        "/v1/{rest+}": {"rewrite": "/api/{rest}"},
+        "GET /health": {"respond": "ok", "auth": "none"},
+        "/admin": {"allow": "192.0.2.0/24"},
+    }
+    test = {"request": "GET /admin", "auth": "key", "expect": 403}
+    folder, seconds = Folder(cluster[1], directory), collections.defaultdict(list)
+
+    def write(count: int, version: int) -> None:
+        headers = {"request": {"x-version": version}}
+        for number in range(count):
+            settings = {"backend": urls, "routes": routes, "headers": headers}
+            folder.write(
+                f"s{number}", f"/s{number}", plans=["gold"], tests=test, **settings
+            )
+
+    def apply(label: str) -> None:
+        began = time.monotonic()
+        folder.apply("--owner", "bench", "--prune")
+        seconds[label].append(time.monotonic() - began)
+
+    folder.write_file("plans", {"plans": {"gold": {"quota": "100000/month"}}})
+    folder.write("stays", "", backend=urls[0]).apply()
+    for _ in range(rounds):
+        write(200, 0)
+        apply("200 new services")
+        apply("200 unchanged services")
+        write(1, 1)
+        apply("1 of 200 services changed")
+        write(200, 2)
+        apply("200 changed services")
+        for number in range(200):
+            (folder.path / f"s{number}.yaml").unlink()
+        apply("200 pruned services")
+    return {
+        label: {"seconds": round(statistics.median(all), 3)}
+        for label, all in seconds.items()
+    }
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--services", type=int, default=2000)
     parser.add_argument("--rounds", type=int, default=9)
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as name, nodes(pathlib.Path(name), 3) as cluster:
-        result = measure(cluster, pathlib.Path(name), options.services, options.rounds)
+        result = folders(cluster, pathlib.Path(name), options.rounds)
+        result |= measure(cluster, pathlib.Path(name), options.services, options.rounds)
     print(json.dumps(result, indent=2))
 
 

@@ -257,8 +257,9 @@ def test_a_domain_name_by_acme_from_files_and_behind_a_proxy(tmp_path, backend):
             authority = Authority(file.path.parent, "own")
             certificate, _ = authority.sign("api", host)
             file.write(domain={"name": host, "certificate": "api.pem", "key": "api.key"})
-            assert "use the file with the full chain" in file.run("apply", status=1).stderr
+            file.apply()
             certificate.write_text(certificate.read_text() + authority.pem)
+            assert list(file.differences()) == ["domain.certificate"]
             file.apply()
             trusting = ssl.create_default_context(cadata=authority.pem)
             trusting.verify_flags &= ~ssl.VERIFY_X509_STRICT

@@ -61,6 +61,36 @@ def test_a_job_exchanges_its_token_for_a_session(shell):
         issuer.shutdown()
 
 
+def test_a_folder_goes_from_a_pull_request_to_production(tmp_path):
+    ports = free_ports()
+
+    def sh(*scripts):
+        return run(replaced("\n".join(scripts), ports), tmp_path)
+
+    with Issuer() as issuer, quickstart(tmp_path, ports):
+        provider, github = f"{issuer.url}/own", "token.actions.githubusercontent.com"
+        setup = block("oidc_role").replace(f"https://{github}", provider)
+        trusted, role = setup.replace(github, provider.removeprefix("http://")).split("\n", 1)
+        attach = "aws iam attach-role-policy --policy-arn arn:aws:iam::aws:policy/Turnpike"
+        roles = [
+            f"{role.replace('-name ci', f'-name {name}')}\n{attach}{access} --role-name {name}"
+            for name, access in [("review", "DiffAccess"), ("release", "ApplyAccess")]
+        ]
+        sh(ENV, trusted, *roles)
+        token = issuer.token("own", aud="turnpike", sub="repo:acme/shop:ref:refs/heads/main")
+        (tmp_path / "token").write_text(token + "\n")
+        review = sh(block("folder_files"), block("folder_review"))
+        assert "2 tests passed" in review and "orders is a new API" in review
+        released = sh(block("folder_release"))
+        assert "--plan gold-production" in released and "ok" in released
+        assert "the cluster matches 3 files" in sh(block("folder_review"))
+        (tmp_path / "apis/site.yaml").unlink()
+        assert "site is deleted" in sh(block("folder_review"))
+        with pytest.raises(AssertionError, match="turnpike:DeleteService"):
+            sh(block("folder_release"))
+        issuer.shutdown()
+
+
 def test_a_caller_at_aws_assumes_a_role(tmp_path):
     """A node of another cluster acts as AWS."""
     settings = exported(block("aws_caller_settings"))

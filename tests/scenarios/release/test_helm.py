@@ -127,6 +127,10 @@ REFUSED = {
     "a timeout without effect": ({"learners": {"timeoutSeconds": 9}}, "kind=Deployment"),
     "an image that is too old": ({"image": {"tag": "0.4.0"}}, "0.5.0 or later"),
     "a variable that has a setting": ({"env": [{"name": "TURNPIKE_ADMIN_AUTH"}]}, "/env/0/name"),
+    "a header that Helm would change": (
+        {"apis": {"a": {"environments": {"b": {"headers": {"request": {"x-version": 1.10}}}}}}},
+        "x-version",
+    ),
     "no private network": ({"privateNetworks": []}, "/privateNetworks"),
     "the PROXY protocol without proxies": ({"proxyProtocol": True}, "/trustedProxies"),
     "a traffic policy without external traffic": (
@@ -511,3 +515,19 @@ def test_the_upgrade_check_gets_no_settings_of_the_nodes(accepts, flags):
 def test_changes_that_would_lose_the_cluster_are_rejected(existing, voters, message):
     with pytest.raises(AssertionError, match=message):
         render_for([existing], values={"voters": {"replicas": voters}})
+
+
+def test_the_apis_are_applied_together_and_no_text_is_parsed():
+    text = "%YAML 1.2\n---\n{name: text, portal: {name: a, offers: {b: {checkout: https://a/b?c}}}}"
+    apis = {f"api{number}": {"backend": "http://a"} for number in range(25)}
+    apis |= {"text": text, "plans": {"plans": {"gold": {}}, "environments": {"live": {}}}}
+    for options in {}, {"environment": "live", "prune": True}:
+        found = {
+            it["metadata"]["name"]: it for it in render(values={"apis": apis, "apply": options})
+        }
+        job, files = found["turnpike-apply"]["spec"], found["turnpike-apis"]["data"]
+        (container,) = job["template"]["spec"]["containers"]
+        assert {f"/apis/{name}" for name in files} < set(container["args"]) and len(files) == 27
+        assert [it in container["args"] for it in ("--env=live", "--prune")] == [bool(options)] * 2
+        assert len(job["podFailurePolicy"]["rules"]) == 1 and files["text.api.yaml"] == text
+        assert "api0" in files["api0.api.yaml"] and "name" not in files["plans.api.yaml"]

@@ -1,6 +1,7 @@
 """API files, and the commands that take them."""
 
 import collections
+import contextlib
 import http.client
 import itertools
 import json
@@ -8,7 +9,8 @@ import threading
 
 import yaml
 
-from conftest import fetch
+from conftest import Answer, fetch
+from tls_clients import connected
 from workload import Threads
 
 numbers = itertools.count()
@@ -92,6 +94,42 @@ class ApiFile:
         done = self.node.command("keys", "create", "ann", "--plan", self.applied["plans"][plan])
         assert done.returncode == 0, done.stderr
         return {"x-api-key": done.stdout.strip()}
+
+
+class Folder:
+    """A folder of files whose services have a host of their own."""
+
+    def __init__(self, node, directory):
+        self.node, self.id = node, f"f{next(numbers)}"
+        self.path, self.host = directory / self.id, f"{self.id}.example.com"
+        self.path.mkdir()
+
+    def write(self, name, prefix=None, **settings):
+        """Writes the service ID-NAME, which is at a prefix of the host unless that is None."""
+        at = {} if prefix is None else {"domain": {"name": self.host + prefix, "tls": False}}
+        return self.write_file(name, {"name": f"{self.id}-{name}"} | at | settings)
+
+    def write_file(self, name, settings):
+        (self.path / f"{name}.yaml").write_text(yaml.safe_dump(settings))
+        return self
+
+    def run(self, command, *words, status=0, only="", **variables):
+        done = self.node.command(command, self.path / only, *words, **variables)
+        assert done.returncode == status, done.stdout + done.stderr
+        return done
+
+    def apply(self, *words):
+        return json.loads(self.run("apply", "--yes", "--output", "json", *words).stdout)
+
+    def call(self, path, node=None, method="GET", headers=None, body=None, tls=None):
+        """Sends the path as it is, and follows no redirect. `tls` is a client's context."""
+        node = node or self.node
+        plain = http.client.HTTPConnection(node.address("gateway"), timeout=30)
+        secure = connected(node, tls, self.host) if tls else contextlib.nullcontext()
+        with secure as plain.sock, contextlib.closing(plain):
+            plain.request(method, path, body, {"Host": self.host} | (headers or {}))
+            response = plain.getresponse()
+            return Answer(response.status, response.headers, response.read())
 
 
 class Calling(Threads):
