@@ -87,12 +87,8 @@ impl Destination {
         let has_settings =
             health.is_some() || protocol.is_some() || sticky.is_some() || pool.tls.is_some();
         if !url.is_list && !has_settings && !is_unverified {
-            return Ok(Self {
-                origin: first.origin().ascii_serialization(),
-                path,
-                rewrite,
-                pool: None,
-            });
+            let origin = first.origin().ascii_serialization();
+            return Ok(Self { origin, path, rewrite, pool: None });
         }
         pool.targets.sort();
         if pool.targets.windows(2).any(|pair| pair[0] == pair[1]) {

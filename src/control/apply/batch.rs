@@ -55,23 +55,7 @@ impl Batch<'_> {
         }
         let (pruned, records): (Vec<_>, Vec<_>) =
             Box::pin(self.prune(staged)).await?.into_iter().unzip();
-        let former =
-            services.iter().map(|it| &it.before).chain(&records).flat_map(|it| &it.addresses);
-        let former = Vec::from_iter(former.map(|it| it.host.clone()));
-        let tenants = folder.services.iter().zip(&mut services);
-        let mut tenants =
-            Vec::from_iter(tenants.map(|(wanted, Attempted { record, review, .. })| Tenant {
-                wanted,
-                record,
-                review,
-            }));
-        Box::pin(hosts::write(
-            staged,
-            rights,
-            &mut tenants,
-            &former.iter().map(String::as_str).collect(),
-        ))
-        .await?;
+        Box::pin(self.write_hosts(staged, &mut services, &records)).await?;
         let records = Vec::from_iter(services.iter().map(|it| (&it.before, &it.record)));
         Box::pin(shared.finish(staged, &records, &mut reviews)).await?;
         for service in &services {
@@ -91,6 +75,23 @@ impl Batch<'_> {
             staged.commit().await?;
         }
         Ok(Preview { reviews, token, is_applied })
+    }
+
+    async fn write_hosts(
+        self,
+        staged: &Staged<'_>,
+        services: &mut [Attempted],
+        pruned: &[ServiceRecord],
+    ) -> Result<(), Error> {
+        let former = services.iter().map(|it| &it.before).chain(pruned);
+        let former = former.flat_map(|it| &it.addresses).map(|it| it.host.clone()).collect();
+        let tenants = self.folder.services.iter().zip(services);
+        let tenants = tenants.map(|(wanted, it)| Tenant {
+            wanted,
+            record: &it.record,
+            review: &mut it.review,
+        });
+        hosts::write(staged, self.rights, &mut Vec::from_iter(tenants), &former).await
     }
 
     /// The API of each service, if it has one.

@@ -44,7 +44,7 @@ pub(crate) async fn write(
     staged: &Staged<'_>,
     rights: Rights<'_>,
     tenants: &mut [Tenant<'_>],
-    former: &HashSet<&str>,
+    former: &HashSet<String>,
 ) -> Result<(), Error> {
     let applied =
         tenants.iter().map(|it| (it.record.api.clone(), it.review.api.is_none())).collect();
@@ -62,7 +62,7 @@ pub(crate) async fn write(
         let before = staged.value(&keys::service_host(name))?;
         let mut own = match &before {
             Some(own) => own.clone(),
-            None => host.claim(former.contains(name)).await?,
+            None => host.claim(former.contains(*name)).await?,
         };
         host.configure(&mut own, first).await?;
         store(staged, name, before.as_ref(), Some((&own, base_name(&first.wanted.file_name))))
@@ -71,7 +71,7 @@ pub(crate) async fn write(
             host.admit(&mut tenants[*index], address).await?;
         }
     }
-    for name in former.iter().filter(|it| !hosts.contains_key(*it)) {
+    for name in former.iter().filter(|it| !hosts.contains_key(it.as_str())) {
         release(staged, name).await?;
     }
     Ok(())

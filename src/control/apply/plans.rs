@@ -116,10 +116,14 @@ pub(crate) async fn write(
         set_stages(staged, &plan, [&*record], &others.collect()).await?;
         set_limits(staged, &plan, &full_name, limits).await?;
     }
-    if record.former_stage.is_none() {
-        return Ok(with_keys);
+    if record.former_stage.is_some() {
+        follow_stage(staged, record).await?;
     }
-    // The keys of further plans keep working in a renamed stage.
+    Ok(with_keys)
+}
+
+/// Lets the keys of shared and further plans keep working in a renamed stage.
+async fn follow_stage(staged: &Staged<'_>, record: &ServiceRecord) -> Result<(), Error> {
     for plan in plans_of(staged, &record.api)?.values() {
         let has = |stage| {
             plan.api_stages.iter().find(|it| it.api == record.api && Some(&it.stage) == stage)
@@ -148,7 +152,7 @@ pub(crate) async fn write(
             .await?;
         }
     }
-    Ok(with_keys)
+    Ok(())
 }
 
 /// Gives a plan the stages of some services, and takes those of some APIs out of it.

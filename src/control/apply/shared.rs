@@ -8,7 +8,9 @@ use crate::messages::{ApplyRequest, Review, Subject};
 use crate::rights::Rights;
 use crate::staged::{Staged, base_name};
 use crate::{plans, portal};
-use turnpike_api_file::{Folder, SettingDifference, SettingValues, SharedFile, WantedApi};
+use turnpike_api_file::{
+    Folder, PlanLimits, Portal, SettingDifference, SettingValues, SharedFile, WantedApi,
+};
 use turnpike_catalog::{Key, keys};
 use turnpike_control::wire::Error;
 use turnpike_model::access::refusal;
@@ -94,40 +96,15 @@ impl Sharing<'_> {
             None => None,
         };
         for (name, limits) in plans {
-            let full_name = self.full_name(name);
             let mut own = match all.remove(name) {
                 Some(own) => own,
                 None => self.claim(name, &mut before).await?,
             };
-            review.refuse(
-                change_owner(&mut own.owner, self.request)
-                    .map(|why| format!("the plan {name}: {why}")),
-            );
-            plans::set_limits(
-                staged,
-                &staged.require(&keys::usage_plan(&own.id))?,
-                &full_name,
-                limits,
-            )
-            .await?;
-            let offered = portal
-                .clone()
-                .filter(|_| file.portal().is_some_and(|it| it.offers().any(|it| it.0 == name)));
-            let ids = BTreeMap::from([(name.clone(), own.id.clone())]);
-            if let Some(former) = own.portal.take().filter(|it| Some(it) != offered.as_ref()) {
-                portal::set_offers(staged, &former, None, &ids).await?;
-            }
-            if let Some(id) = &offered {
-                portal::set_offers(staged, id, file.portal(), &ids).await?;
-            }
-            (own.portal, own.file) = (offered, base_name(file_name).to_owned());
-            staged
-                .write(
-                    &lock(&own.id),
-                    &FileOwner { service: String::new(), file: own.file.clone() },
-                )
-                .await?;
-            staged.write(&keys::shared_plan(&full_name), &own).await?;
+            let refusal = change_owner(&mut own.owner, self.request);
+            review.refuse(refusal.map(|why| format!("the plan {name}: {why}")));
+            own.file = base_name(file_name).to_owned();
+            let offered = file.portal().filter(|it| it.offers().any(|it| it.0 == name));
+            self.write_plan(&mut own, limits, portal.as_ref().zip(offered)).await?;
             all.insert(name.clone(), own);
         }
         review.differences = SettingDifference::between(
@@ -153,6 +130,29 @@ impl Sharing<'_> {
         }
         review.only_adds = before.is_empty();
         Ok(review)
+    }
+
+    /// `offered` has the ID and the settings of the portal that offers the plan.
+    async fn write_plan(
+        &self,
+        own: &mut SharedPlan,
+        limits: &PlanLimits,
+        offered: Option<(&String, &Portal)>,
+    ) -> Result<(), Error> {
+        let (staged, full_name) = (self.staged, self.full_name(&own.name));
+        let plan = staged.require(&keys::usage_plan(&own.id))?;
+        plans::set_limits(staged, &plan, &full_name, limits).await?;
+        let ids = BTreeMap::from([(own.name.clone(), own.id.clone())]);
+        let former = std::mem::replace(&mut own.portal, offered.map(|it| it.0.clone()));
+        if let Some(former) = former.filter(|it| Some(it) != own.portal.as_ref()) {
+            portal::set_offers(staged, &former, None, &ids).await?;
+        }
+        if let Some((id, wanted)) = offered {
+            portal::set_offers(staged, id, Some(wanted), &ids).await?;
+        }
+        let owner = FileOwner { service: String::new(), file: own.file.clone() };
+        staged.write(&lock(&own.id), &owner).await?;
+        staged.write(&keys::shared_plan(&full_name), own).await
     }
 
     /// Creates a usage plan, or takes the one with its name and adds its settings to those `before`.

@@ -31,6 +31,7 @@ fn guard(text: &str, needs_key: bool) -> MethodGuard {
         needs_key,
         models: Strings::new(),
         controlled: Vec::new(),
+        checks: Vec::new(),
         handler: CalledHandler::of_method(&integration, &variables, is_greedy(words[1])),
     }
 }

@@ -356,14 +356,11 @@ impl Execute {
         if outcome.context().serving.is_some() {
             admitted = Box::pin(hand_over(admitted, backends, outcome)).await?;
         }
-        let mut reply = {
-            let mut result = match long_lived::is_possible(&admitted, outcome) {
-                false => perform(admitted, backends, outcome).await,
-                true => self.perform_watched(admitted, outcome).await,
-            };
-            cache::fall_back(&mut result, outcome);
-            result?
+        let result = match long_lived::is_possible(&admitted, outcome) {
+            false => perform(admitted, backends, outcome).await,
+            true => self.perform_watched(admitted, outcome).await,
         };
+        let mut reply = cache::fall_back(result, outcome)?;
         method_response::complete(&mut reply, outcome)?;
         compression::deflate(&mut reply, outcome).await?;
         Ok(reply)

@@ -182,10 +182,14 @@ fn in_rollout(key: Arc<str>, context: &Context) -> (Arc<str>, bool) {
 /// If a request has failed only because a rollout made it bypass the cache, the failure counts for
 /// the rollout, and the caller gets the cached response.
 #[inline]
-pub(super) fn fall_back(result: &mut Result<Reply, Refusal>, outcome: &mut Outcome) {
+pub(super) fn fall_back(
+    mut result: Result<Reply, Refusal>,
+    outcome: &mut Outcome,
+) -> Result<Reply, Refusal> {
     if outcome.was_cached.is_some() {
-        use_bypassed(result, outcome);
+        use_bypassed(&mut result, outcome);
     }
+    result
 }
 
 #[inline(never)]

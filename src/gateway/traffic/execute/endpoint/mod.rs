@@ -91,9 +91,7 @@ pub(super) fn locate(
     if let Some(base_paths) = base_paths {
         enter_domain(directory, base_paths, &stage, &mut request, &path, outcome)?;
     }
-    if request.headers.has(Known::Mirror) || request.headers.has_odd_name(b"x") {
-        remove_forged(&mut request);
-    }
+    remove_any_forged(&mut request);
     if stage.canary.is_some() {
         trial::open(&stage, side, outcome);
         trial::attribute_request(&stage, &request, &path, outcome);
@@ -108,6 +106,13 @@ pub(super) fn locate(
     limit_body(&mut request, limits, outcome.context())?;
     outcome.entrance = Some(Entrance { stage: stage.clone(), path: Rc::clone(&path), form });
     Ok(Located { request, stage, side, path, form })
+}
+
+#[inline(always)]
+fn remove_any_forged(request: &mut Request) {
+    if request.headers.has(Known::Mirror) || request.headers.has_odd_name(b"x") {
+        remove_forged(request);
+    }
 }
 
 /// A gRPC stream gets its limit where it is read or forwarded.

@@ -90,9 +90,8 @@ pub(super) async fn prepare(
                 .await?,
         ),
         CompiledIntegration::Unsupported(kind) => {
-            return Err(Refusal::configuration(format_args!(
-                "this form of {kind} integration is not supported"
-            )));
+            let why = format!("this form of {kind} integration is not supported");
+            return Err(Refusal::configuration(why));
         }
     };
     complete(&mut call, &routed, outcome)?;

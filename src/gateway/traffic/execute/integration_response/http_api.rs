@@ -18,7 +18,7 @@ use crate::execute::transform::http_mapping::{Changed, Message, paths};
 use crate::execute::transparent;
 use crate::message::Refusal;
 use crate::stage::{HttpTarget, Mappings, Payload, TargetKind};
-use turnpike_http::{Body, FieldValue, Headers, Known, Reply};
+use turnpike_http::{Body, FieldValue, Headers, Known};
 
 /// Passes an answer on, with the mappings for its status.
 pub(super) async fn map(
@@ -46,11 +46,8 @@ pub(super) async fn map(
             outcome.function_status = Some(it.status);
             (it.status, it.headers, it.body, it.author)
         }
-        (Answer::Mock(_), _)
-            if let Some(Reply { status, headers, body }) =
-                transparent::own_response(outcome.context()) =>
-        {
-            (status, headers, body, Author::Backend)
+        (Answer::Mock(_), _) if let Some(it) = transparent::own_response(outcome.context()) => {
+            (it.status, it.headers, it.body, Author::Backend)
         }
         (Answer::Mock(status), _) => (
             final_status(&status.unwrap_or(200).to_string())?,
