@@ -161,7 +161,9 @@ pub(super) fn read(path: &Path, limit: usize) -> anyhow::Result<Vec<u8>> {
 pub(super) fn several(mut problems: Vec<String>) -> anyhow::Error {
     if problems.len() > 1 {
         let last = format!("found {} problems", problems.len());
-        output::mention(output::lines(problems));
+        output::mention(output::lines(
+            problems.iter().flat_map(|it| it.lines()).map(str::to_owned),
+        ));
         return anyhow::Error::msg(last);
     }
     anyhow::Error::msg(problems.pop().unwrap_or_default())

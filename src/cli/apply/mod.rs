@@ -277,7 +277,7 @@ impl Delete {
         let parsed = Parsed::read(&self.file)?;
         ensure!(
             parsed.file.name().is_some(),
-            "the file has shared plans; to remove them, apply it with `plans: {{}}`"
+            "the file has shared plans; to remove them, apply their folder without it, with --owner and --prune"
         );
         let file = parsed.select(self.env.as_deref())?;
         Ok((file.name(), format!("?baseName={}", file.base_name)))

@@ -49,7 +49,7 @@ fn lines_of(review: &Review) -> Vec<String> {
         }
         (Subject::SharedPlans, _) => format!("the shared plans differ from {name}:"),
         (Subject::PrunedService, _) => {
-            format!("{name} is deleted, because its file {} is gone:", review.file)
+            format!("{name} is deleted, because no file describes it:")
         }
         (Subject::Service, Some(_)) if differences.is_empty() => format!("{name} matches the file"),
         (Subject::Service, Some(id)) => format!("{name} ({id}) differs from the file:"),
@@ -155,7 +155,12 @@ impl Outcome {
 
     /// The URL at the first domain name, or else the cluster's own.
     fn public_url(&self) -> String {
-        self.applied.addresses.first().map_or(self.url.clone(), |it| format!("https://{it}"))
+        let Some(address) = self.applied.addresses.first() else { return self.url.clone() };
+        match (address.strip_prefix('*'), self.url.split_once("/_aws/")) {
+            (None, _) => format!("https://{address}"),
+            (Some(prefix), Some((gateway, _))) => format!("{gateway}{prefix}"),
+            (Some(_), None) => self.url.clone(),
+        }
     }
 
     fn follow_command(&self) -> Option<String> {

@@ -131,6 +131,7 @@ fn setting_of(opening: &Opening) -> Option<&'static str> {
         ApiOpening::Deny => "deny",
         ApiOpening::PerAddress => "limits.per-address",
         ApiOpening::Preflights => "cors",
+        ApiOpening::Unlisted => "unlisted",
         // A service has no such settings.
         ApiOpening::Policy
         | ApiOpening::LiteralPaths

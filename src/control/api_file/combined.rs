@@ -8,7 +8,7 @@ use crate::pattern::RoutePattern;
 use crate::routes::{Layers, RouteLayer, is_within};
 use crate::settings::{KeySource, RouteSettings};
 use crate::yaml::FileError;
-use turnpike_model::rest::PathPart;
+use turnpike_model::rest::{PathPart, Verb};
 use turnpike_model::service::{
     AddressLimit, RouteAction, RouteAuth, RouteRate, Service, ServiceRoute,
 };
@@ -33,14 +33,15 @@ pub(crate) fn route(
             set_backend(&mut route, layer, &layers.all[0], &base);
         }
         layer.add_headers(&mut route.request, &mut route.response);
-        let Some((own, wider)) = layer.settings.zip(layer.pattern.as_ref()) else { continue };
+        let Some((own, wider)) = layer.settings.zip(layer.written_pattern()) else { continue };
         set_limits(&mut route, file, (layer.key, wider), own)?;
         let [new_rewrite, new_response] = actions(file, layer, own)?
             .map(|it| it.map(|it| it.map(|it| it.narrowed(wider, &pattern))));
-        deciding = new_response.as_ref().map(|_| wider).or(deciding);
+        deciding = new_response.as_ref().and(layer.pattern.as_ref()).or(deciding);
         (rewrite, response) = (new_rewrite.unwrap_or(rewrite), new_response.unwrap_or(response));
     }
     route.action = response.or(rewrite);
+    check_loop(file, &pattern, &route)?;
     if route.own_status().is_some() {
         (route.backend, route.credential_header, route.credential_owner) = Default::default();
     } else if route.backend.is_empty() {
@@ -66,6 +67,24 @@ pub(crate) fn route(
     Ok(route)
 }
 
+/// Rejects a redirect to the route itself, which also matches its path with a trailing slash.
+fn check_loop(
+    file: &Environment,
+    pattern: &RoutePattern,
+    route: &ServiceRoute,
+) -> Result<(), FileError> {
+    let Some(RouteAction::Redirect(status, to)) = &route.action else { return Ok(()) };
+    let keeps_method = *status > 303 || [Verb::Any, Verb::Get, Verb::Head].contains(&pattern.verb);
+    let path = to.split(['?', '#']).next().unwrap_or(to).trim_end_matches('/');
+    match keeps_method && path == pattern.backend_path().trim_end_matches('/') {
+        true => Err(file.error(
+            &["routes"],
+            format!("{pattern} would redirect to itself, because it also matches {to}"),
+        )),
+        false => Ok(()),
+    }
+}
+
 fn set_backend(route: &mut ServiceRoute, layer: &RouteLayer<'_>, top: &RouteLayer<'_>, base: &str) {
     let Some(backend) = &layer.destination else { return };
     route.backend = format!("{}{}", backend.origin, backend.path.as_deref().unwrap_or(base));
@@ -77,7 +96,7 @@ fn set_backend(route: &mut ServiceRoute, layer: &RouteLayer<'_>, top: &RouteLaye
     };
     let credential = layer.credential.or(top.credential.filter(|_| is_theirs()));
     route.credential_header = credential.map(|it| it.header().to_owned());
-    let owner = layer.credential.and(layer.pattern.as_ref());
+    let owner = layer.credential.and(layer.written_pattern());
     route.credential_owner = owner.map(RoutePattern::shape).unwrap_or_default();
 }
 

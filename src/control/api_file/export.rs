@@ -1,12 +1,12 @@
 //! Writes a service as a file.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
 use crate::difference::SettingValues;
 use crate::pattern::RoutePattern;
-use crate::routes::beside;
+use crate::routes::{as_seen, beside};
 use crate::terms;
 use turnpike_model::access::{PatternRouter, Routing};
 use turnpike_model::json::{items_mut, without_nulls};
@@ -38,7 +38,12 @@ pub fn write_file(name: &str, service: &Service, others: &SettingValues) -> Stri
         .map(|(pattern, route)| (pattern, (route, of_route(service, route))))
         .collect();
     let [_, rest] = RoutePattern::all_paths();
-    let usual = routes.iter().find(|(it, _)| it.is_same(&rest)).or(routes.first_key_value());
+    let shapes: BTreeSet<_> = routes.keys().map(|it| it.shape()).collect();
+    let usual = routes.iter().min_by_key(|(it, (route, _))| {
+        // An entry's own backend would also publish the path above it.
+        let is_alone = it.is_greedy() && !shapes.contains(&beside(it).shape());
+        (route.backend.is_empty(), !it.is_same(&rest), !is_alone)
+    });
     let (usual, mut top) =
         usual.map(|(_, (route, values))| (Some(*route), values.clone())).unwrap_or_default();
     top.retain(|name, value| match name.as_str() {
@@ -52,10 +57,7 @@ pub fn write_file(name: &str, service: &Service, others: &SettingValues) -> Stri
     if top.contains_key(CREDENTIAL) {
         top.extend([credential("")]);
     }
-    let unlisted = (service.document.is_none() && !service.has_all_paths()).then_some("reject");
-    let start = without_nulls(
-        json!({"name": name, "backend": top.remove("backend"), "unlisted": unlisted}),
-    );
+    let start = without_nulls(json!({"name": name, "backend": top.remove("backend")}));
     let mut file =
         nested(start, top.into_iter().chain(terms::of_service(service)).chain(others.clone()));
     if entries != json!({}) {
@@ -87,7 +89,10 @@ fn entries(
         Vec::from_iter(
             found
                 .flat_map(|(it, _)| {
-                    [Some((*it).clone()), ["auth", "allow"].contains(&name).then(|| beside(it))]
+                    [
+                        Some((*it).clone()),
+                        (["auth", "allow"].contains(&name) || it.is_greedy()).then(|| beside(it)),
+                    ]
                 })
                 .flatten(),
         )
@@ -104,7 +109,10 @@ fn entries(
         for ((name, default), others) in INHERITED.iter().zip(&differing) {
             let is_possible = *name != "validate" || route.documentation.is_some();
             // A narrower entry does not affect a route, which must then follow the top level's changes.
-            let affects = |other: &RoutePattern| other.is_same(pattern) || !pattern.covers(other);
+            let affects = |other: &RoutePattern| match *name {
+                "backend" | "redirect" | "rewrite" => other.covers(&as_seen(pattern, other.verb)),
+                _ => other.is_same(pattern) || !pattern.covers(other),
+            };
             if is_possible && others.overlapping(pattern).iter().any(|it| affects(it.0)) {
                 let value = values.get(*name).or(of_service.get(*name)).cloned();
                 own.extend(value.or(default.map(Value::from)).map(|it| ((*name).to_owned(), it)));

@@ -52,10 +52,13 @@ impl WantedApi {
                     .file
                     .addresses()
                     .filter(|it| !it.prefix.is_empty() && location.starts_with('/'));
-                let all = Vec::from_iter(
-                    prefixes
-                        .map(|it| format!("/{}{location}", it.prefix))
-                        .chain([location.clone()]),
+                let prefixes = Vec::from_iter(prefixes.map(|it| format!("/{}", it.prefix)));
+                let mut all = Vec::from_iter(prefixes.iter().map(|it| format!("{it}{location}")));
+                // A location that has the prefix already would get it twice.
+                let mut starts = prefixes.iter().map(|it| format!("{it}/"));
+                all.extend(
+                    (!starts.any(|it| format!("{location}/").starts_with(&it)))
+                        .then(|| location.clone()),
                 );
                 (
                     status(expected) == Some(*code)

@@ -124,6 +124,16 @@ impl Folder {
                     format!("{other} also describes the service {}; rename one", file.name()),
                 ));
             }
+            if let Some(name) = api
+                .plans
+                .keys()
+                .find(|it| plans.contains_key(format!("{}-{it}", file.base_name).as_str()))
+            {
+                return Err(api.error(
+                    &["plans", name],
+                    "a shared plan has this plan's full name; rename one",
+                ));
+            }
             // Without a shared file, the plans are those that the cluster has.
             if let Some(name) = file
                 .shared_plans
@@ -205,6 +215,15 @@ fn check_shadow(
             &["routes", key],
             format!("{}; remove the route, or change the prefix", problem()),
         ));
+    }
+    if let Some(index) = api
+        .file
+        .test_calls()
+        .position(|it| is_below(it.target.split('?').next().unwrap_or_default()))
+    {
+        return Err(
+            api.error(&["tests", &index.to_string()], format!("{}; test them there", problem()))
+        );
     }
     let documented = api.service.routes.keys().find(|it| is_below(&it.path));
     Ok(documented

@@ -1,10 +1,12 @@
 //! The settings that belong to a host, on which all services at that host must agree.
 
 use crate::file::Environment;
-use crate::forms::{OrOff, Several};
+use crate::forms::{AnyForm, OrOff, Several};
+use crate::settings::Domain;
 use crate::values::Flag;
 use crate::yaml::FileError;
 use turnpike_model::rest::Strings;
+use turnpike_model::service::ServiceAddress;
 
 /// Maximum number of addresses of a service.
 const MAX_ADDRESSES: usize = 50;
@@ -67,7 +69,7 @@ pub(crate) fn all<'a>(
         let needs_clients = domain.clients.as_ref().map(|it| it.0.is_some());
         domain.name.items.iter().map(move |it| HostSettings {
             name: &it.0.host,
-            source,
+            source: if is_any(&it.0) { CertificateSource::Outside } else { source },
             certificate,
             key,
             needs_clients,
@@ -76,16 +78,28 @@ pub(crate) fn all<'a>(
     })
 }
 
+fn is_any(address: &ServiceAddress) -> bool {
+    address.host == ServiceAddress::ANY_HOST
+}
+
 /// Rejects the settings of `domain` that contradict each other.
 pub(crate) fn check(file: &Environment) -> Result<(), FileError> {
     let domains = Several::of(&file.settings.domain);
     let with_clients = domains.iter().filter(|it| OrOff::of(&it.clients).is_some()).count();
+    let is_secured_any = |it: &AnyForm<Domain>| {
+        let is_secured =
+            it.key.is_some() || it.tls == Some(Flag(true)) || OrOff::of(&it.clients).is_some();
+        is_secured && it.name.items.iter().any(|it| is_any(&it.0))
+    };
     let (key, problem) = match () {
         () if domains.iter().any(|it| it.certificate.is_some() != it.key.is_some()) => {
             ("domain", "set both certificate and key")
         }
         () if domains.iter().any(|it| it.key.is_some() && it.tls == Some(Flag(false))) => {
             ("domain", "remove the certificate, or `tls: false`")
+        }
+        () if domains.iter().any(is_secured_any) => {
+            ("domain", "\"*\" has only the nodes' own certificate; give the host a name")
         }
         () if (1..domains.len()).contains(&with_clients) => {
             ("domain", "give all names clients, or callers would use one without")

@@ -126,7 +126,8 @@ impl<'a> Change<'a> {
     fn states_for_all(&self, opening: &ApiOpening) -> bool {
         let (file, guards) = (&self.api.file, &self.api.service.firewall);
         match opening {
-            ApiOpening::Cors(_) | ApiOpening::Preflights => true,
+            // The caller has its own words for a missing `unlisted`.
+            ApiOpening::Cors(_) | ApiOpening::Preflights | ApiOpening::Unlisted => true,
             ApiOpening::Allow => guards.allow.is_some() || file.is_off(&["allow"]),
             ApiOpening::Deny => !guards.deny.is_empty() || file.is_off(&["deny"]),
             ApiOpening::PerAddress => {

@@ -18,7 +18,9 @@ use turnpike_model::http::{Cors, ResponseCache, ServiceStage};
 use turnpike_model::rest::{
     COUNTS_TAG, Measure, RATE_LIMIT_HEADERS_TAG, Sticky, Strings, UsagePlan,
 };
-use turnpike_model::service::{AttackRules, Firewall, Preflights, Service, TokenRate};
+use turnpike_model::service::{
+    AttackRules, Firewall, Preflights, Service, ServiceAddress, TokenRate,
+};
 use turnpike_model::tags::{AVAILABILITY_TAG, PREFER_SERVING, PREFIX, Tag};
 use turnpike_model::transparent::MAX_TIMEOUT_SECONDS;
 use turnpike_model::{key_sources, transparent};
@@ -120,7 +122,10 @@ pub(crate) fn token_rate(
     burst: &Option<Count>,
 ) -> Result<Option<TokenRate>, FileError> {
     if rate.is_none() && burst.is_some() {
-        return Err(file.error(&[keys, &["burst"]].concat(), "a burst needs a rate"));
+        return Err(file.error(
+            &[keys, &["burst"]].concat(),
+            "a burst needs a rate, and per-address has none",
+        ));
     }
     Ok(rate.as_ref().map(|&Rate((requests, seconds))| TokenRate {
         requests,
@@ -252,7 +257,10 @@ pub(crate) fn of_stage(file: &Environment) -> Result<ServiceStage, FileError> {
     let is_closed = file.settings.domain_only == Some(Flag(true))
         || domains.any(|it| OrOff::of(&it.clients).is_some());
     let only_hosts = file.addresses().filter(|_| is_closed).map(|it| it.host.clone()).collect();
-    Ok(ServiceStage { rollout, sticky, firewall_arn: String::new(), only_hosts })
+    let is_public = matches!(file.settings.backend_host, Some(BackendHost::Public));
+    let trusts_any_host =
+        is_public && file.addresses().any(|it| it.host == ServiceAddress::ANY_HOST);
+    Ok(ServiceStage { rollout, sticky, firewall_arn: String::new(), only_hosts, trusts_any_host })
 }
 
 fn rollout_plan(file: &Environment, rollout: &Rollout) -> Result<String, FileError> {

@@ -23,6 +23,7 @@ pub(crate) fn parse(text: &str) -> Result<RoutePattern, String> {
     while let Some(part) = parts.next() {
         let problem = match PathPart::parse(part) {
             PathPart::Greedy(_) if parts.peek().is_some() => "only the last one can be {name+}",
+            _ if part.contains('*') => "for a path and all below it, end it with /{rest+}",
             PathPart::Variable(name) | PathPart::Greedy(name) => {
                 if !name.is_empty() && is_alphanumeric_or(name, "-._") {
                     continue;
@@ -37,7 +38,6 @@ pub(crate) fn parse(text: &str) -> Result<RoutePattern, String> {
                 continue;
             }
             _ if part.is_empty() => "remove the extra slash",
-            _ if part.contains('*') => "for all paths below one, end it with /{rest+}",
             _ if part.starts_with(':') => "write a variable as {name}",
             _ if is_alphanumeric_or(part, "-._~!$&'()+,;=:@") && !part.starts_with("..") => {
                 continue;

@@ -1,6 +1,6 @@
 //! Decides which routes a service has.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 
 use crate::document::{ApiDocument, PublishedRoute};
 use crate::file::Environment;
@@ -9,7 +9,7 @@ use crate::routes::{Layers, beside};
 use crate::yaml::FileError;
 use turnpike_model::access::{PatternRouter, Routing};
 use turnpike_model::rest::{PathPart, Verb};
-use turnpike_model::service::{MAX_ROUTES, Preflights};
+use turnpike_model::service::{MAX_ROUTES, Preflights, Service, ServiceRoute};
 use turnpike_model::spelling::likely;
 
 /// Maximum number of routes, including those that the others imply.
@@ -27,15 +27,11 @@ pub(crate) fn routes(
     let whole =
         Vec::from_iter(RoutePattern::all_paths().into_iter().filter(|_| file.forwards_unlisted()));
     let written = || layers.all.iter().filter(|it| !it.is_implied);
-    for pattern in whole.iter().chain(written().filter_map(|layer| layer.pattern.as_ref())) {
+    let own = layers.all.iter().filter(|it| it.is_published());
+    for pattern in whole.iter().chain(own.filter_map(|layer| layer.pattern.as_ref())) {
         let (base, has_trailing_slash) = (document.base().to_owned(), can_end_with_slash(pattern));
-        // A document's `{name}:suffix` has become `{name}`, whose validation this route keeps.
-        let widened = pattern
-            .path
-            .split('/')
-            .map(|it| if PathPart::suffixed(it).is_some() { "{any}" } else { it });
-        let widened = RoutePattern { verb: pattern.verb, path: Vec::from_iter(widened).join("/") };
-        let documentation = all.get(&widened.shape()).and_then(|it| it.documentation.clone());
+        let documentation =
+            all.get(&widened(pattern).shape()).and_then(|it| it.documentation.clone());
         let route =
             PublishedRoute { pattern: pattern.clone(), base, has_trailing_slash, documentation };
         all.entry(pattern.shape()).or_insert(route);
@@ -45,8 +41,9 @@ pub(crate) fn routes(
         Err(file
             .error(&[if file.settings.openapi.is_some() { "openapi" } else { "routes" }], problem))
     };
-    if all.len() > MAX_ROUTES + whole.len() {
-        return too_many(all.len() - whole.len(), MAX_ROUTES);
+    let above = layers.all.iter().filter(|it| it.is_implied && it.is_published()).count();
+    if all.len() > MAX_ROUTES + whole.len() + above {
+        return too_many(all.len() - whole.len() - above, MAX_ROUTES);
     }
     for layer in written().filter(|layer| !layer.has_destination()) {
         if let Some(meant) =
@@ -77,7 +74,41 @@ pub(crate) fn routes(
     Ok(all.into_values().collect())
 }
 
-/// Gives a stricter `auth` or an `allow` its part of each route that has requests beside the entry's own. Returns
+/// Removes the implied routes whose requests would be served in the same way without them.
+pub(crate) fn drop_redundant(service: &mut Service, layers: &Layers<'_>) {
+    let written = layers.all.iter().filter(|it| !it.is_implied).flat_map(|it| it.pattern.clone());
+    let written: HashSet<_> =
+        written.chain(RoutePattern::all_paths()).map(|it| it.shape()).collect();
+    let router = PatternRouter::new(Routing::GreedyLast, &service.routes);
+    let is_redundant = |(pattern, route): &(&RoutePattern, &ServiceRoute)| {
+        let others = router
+            .overlapping(pattern)
+            .into_iter()
+            .filter(|it| it.0.precedence() < pattern.precedence());
+        others.max_by_key(|it| it.0.precedence()).is_some_and(|(wider, theirs)| {
+            let action = theirs.action.as_ref().map(|it| it.narrowed(wider, pattern));
+            let has_trailing_slash = route.has_trailing_slash;
+            wider.covers(pattern)
+                && **route == ServiceRoute { action, has_trailing_slash, ..theirs.clone() }
+        })
+    };
+    // Without its own route, `HEAD` would go to that of `GET`.
+    let has_get = |it: &RoutePattern| {
+        router
+            .overlapping(&RoutePattern { verb: Verb::Get, path: it.path.clone() })
+            .iter()
+            .any(|it| it.0.verb == Verb::Get)
+    };
+    let implied = service.routes.iter().filter(|(it, route)| {
+        route.documentation.is_none()
+            && !written.contains(&it.shape())
+            && !(it.verb == Verb::Head && has_get(it))
+    });
+    let redundant = Vec::from_iter(implied.filter(is_redundant).map(|it| it.0.clone()));
+    redundant.iter().for_each(|it| drop(service.routes.remove(it)));
+}
+
+/// Gives each implied layer its part of each route that has requests beside the entry's own. Returns
 /// whether it has added a route, of which another entry may need a part.
 fn add_implied(all: &mut BTreeMap<String, PublishedRoute>, layers: &Layers<'_>) -> bool {
     let known: Vec<_> = all.values().cloned().collect();
@@ -87,7 +118,10 @@ fn add_implied(all: &mut BTreeMap<String, PublishedRoute>, layers: &Layers<'_>) 
             router.overlapping(implied).into_iter().filter(|it| !implied.covers(it.0))
         {
             let part = implied.intersection(pattern);
-            let Some((wider, route)) = router.route_of(&part) else { continue };
+            let Some((wider, route)) = router.route_of(&part).filter(|it| !implied.covers(it.0))
+            else {
+                continue;
+            };
             let has_trailing_slash =
                 can_end_with_slash(&part) && (route.has_trailing_slash || wider.is_greedy());
             all.entry(part.shape()).or_insert(PublishedRoute {
@@ -101,6 +135,13 @@ fn add_implied(all: &mut BTreeMap<String, PublishedRoute>, layers: &Layers<'_>) 
         }
     }
     all.len() > known.len()
+}
+
+/// A document's `{name}:suffix` has become `{name}`, whose validation such a route keeps.
+fn widened(pattern: &RoutePattern) -> RoutePattern {
+    let parts = pattern.path.split('/');
+    let parts = parts.map(|it| if PathPart::suffixed(it).is_some() { "{any}" } else { it });
+    RoutePattern { verb: pattern.verb, path: Vec::from_iter(parts).join("/") }
 }
 
 fn can_end_with_slash(pattern: &RoutePattern) -> bool {

@@ -31,7 +31,9 @@ pub(crate) struct RouteLayer<'a> {
     pub(crate) destination: Option<Destination>,
     pub(crate) credential: Option<&'a Credential>,
     headers: Option<&'a Headers>,
-    /// Whether the layer only extends an entry's `auth` or `allow` to the paths beside the entry's own.
+    /// The entry's own pattern, if the layer gives its settings to the path above.
+    pub(crate) extends: Option<RoutePattern>,
+    /// Whether the layer only extends an entry's settings to other paths.
     pub(crate) is_implied: bool,
     /// The position among all layers, from the most general to the most specific.
     rank: usize,
@@ -48,34 +50,118 @@ impl<'a> RouteLayer<'a> {
     pub(crate) fn all(file: &'a Environment) -> Result<Vec<Self>, FileError> {
         let mut layers = Self::written(file)?;
         rank(&mut layers);
-        let written = Layers::new(&layers);
-        let implied = layers.iter().filter_map(|layer| {
-            let pattern = beside(layer.pattern.as_ref()?);
-            let is_stated = |by: &RouteLayer<'_>| {
-                by.pattern.as_ref().is_some_and(|it| it.has_path_of(&pattern))
-            };
-            let auth = layer.auth.clone().filter(|auth| {
-                let (deciding, around) = written.deciding(&pattern);
-                !is_stated(deciding) && around.admits_more_than(auth)
-            });
-            let allow = layer
-                .allow
-                .clone()
-                .filter(|it| it.is_some() && !is_stated(written.allowing(&pattern)));
-            let (key, pattern) = (layer.key, Some(pattern));
-            (auth.is_some() || allow.is_some()).then(|| Self {
-                pattern,
-                key,
-                auth,
-                allow,
-                is_implied: true,
-                ..Self::default()
-            })
+        let known = Layers::new(&layers);
+        let beside_entries = layers.iter().flat_map(|it| {
+            [it.pattern.as_ref().and_then(|own| it.guarding(beside(own), &known)), it.above(&known)]
         });
-        let implied: Vec<_> = implied.collect();
-        layers.extend(implied);
+        let more = Vec::from_iter(beside_entries.flatten());
+        layers.extend(more);
+        rank(&mut layers);
+        let known = Layers::new(&layers);
+        let more = Vec::from_iter(layers.iter().flat_map(|it| it.behind_rewrite(&layers, &known)));
+        layers.extend(more);
         rank(&mut layers);
         Ok(layers)
+    }
+
+    /// The layer that gives other paths this one's `auth` and `allow`, where those are stricter and the
+    /// file has none for exactly these paths.
+    fn guarding(&self, pattern: RoutePattern, known: &Layers<'_>) -> Option<Self> {
+        let is_stated =
+            |by: &RouteLayer<'_>| by.pattern.as_ref().is_some_and(|it| it.has_path_of(&pattern));
+        let auth = self.auth.clone().filter(|auth| {
+            let (deciding, around) = known.deciding(&pattern);
+            !is_stated(deciding) && around.admits_more_than(auth)
+        });
+        let allow =
+            self.allow.clone().filter(|it| it.is_some() && !is_stated(known.allowing(&pattern)));
+        let (key, pattern) = (self.key, Some(pattern));
+        (auth.is_some() || allow.is_some()).then(|| Self {
+            pattern,
+            key,
+            auth,
+            allow,
+            is_implied: true,
+            ..Self::default()
+        })
+    }
+
+    /// The layer that gives `/a` the other settings of `/a/{rest+}`. It ranks below an entry for `/a`
+    /// with the same method, and must not take requests from one for all methods.
+    fn above(&self, known: &Layers<'_>) -> Option<Self> {
+        let own = self.pattern.as_ref().filter(|it| it.is_greedy())?;
+        let is_stated = |it: &&RouteLayer<'_>| {
+            it.pattern
+                .as_ref()
+                .is_some_and(|it| it.verb != own.verb && it.has_path_of(&beside(own)))
+        };
+        let RouteSettings { headers, limits, rate, .. } = self.settings?;
+        let has_limit = [
+            rate.is_some(),
+            limits.rate.is_some(),
+            limits.per_address.is_some(),
+            limits.body.is_some(),
+            limits.timeout.is_some(),
+        ]
+        .contains(&true);
+        let has_headers = !headers.request.is_empty() || !headers.response.is_empty();
+        if !(self.has_destination() || has_limit || has_headers)
+            || known.covering(&beside(own)).iter().any(is_stated)
+        {
+            return None;
+        }
+        Some(Self {
+            pattern: Some(beside(own)),
+            extends: Some(own.clone()),
+            destination: self.destination.clone(),
+            auth: None,
+            allow: None,
+            is_implied: true,
+            ..*self
+        })
+    }
+
+    /// If this entry replaces the start of its paths, the layers that keep the other entries' guards on the
+    /// paths that it leads to.
+    fn behind_rewrite(&self, all: &[Self], known: &Layers<'_>) -> Vec<Self> {
+        let Some((own, start, destination)) = self.replaced_start(known) else { return Vec::new() };
+        let (parent, mut found) = (beside(own), Vec::new());
+        for other in
+            all.iter().filter(|it| it.key != self.key && (it.auth.is_some() || it.allow.is_some()))
+        {
+            let Some(pattern) = other.pattern.as_ref().filter(|it| it.shares_method(own)) else {
+                continue;
+            };
+            let theirs = known.destination(pattern).filter(|it| {
+                it.rewrite.is_none() && !it.origins().is_disjoint(&destination.origins())
+            });
+            let Some(path) = theirs
+                .map(|it| format!("{}{}", it.path.as_deref().unwrap_or_default(), pattern.path))
+            else {
+                continue;
+            };
+            if let Some(rest) = path.strip_prefix(&start).filter(|it| !it.is_empty()) {
+                let verb = if own.verb == Verb::Any { pattern.verb } else { own.verb };
+                let path = format!("{}/{rest}", parent.path.trim_end_matches('/'));
+                found.extend(other.guarding(RoutePattern { verb, path }, known));
+            }
+        }
+        found
+    }
+
+    /// The entry's pattern, the start that its paths get at the backend, and that backend.
+    fn replaced_start<'k>(
+        &self,
+        known: &Layers<'k>,
+    ) -> Option<(&RoutePattern, String, &'k Destination)> {
+        let own = self.pattern.as_ref().filter(|it| it.is_greedy())?;
+        let of_backend = self.destination.as_ref().and_then(|it| it.rewrite.as_ref());
+        let template = of_backend.or(OrOff::of(&self.settings?.rewrite).map(|it| &it.0))?;
+        let (start, name) = template.split('?').next()?.strip_suffix('}')?.split_once('{')?;
+        let destination =
+            known.destination(own).filter(|_| own.path.ends_with(&format!("{{{name}+}}")))?;
+        let base = destination.path.as_deref().filter(|_| of_backend.is_none());
+        Some((own, format!("{}{start}", base.unwrap_or_default()), destination))
     }
 
     fn written(file: &'a Environment) -> Result<Vec<Self>, FileError> {
@@ -134,6 +220,21 @@ impl<'a> RouteLayer<'a> {
             });
         }
         Ok(layers)
+    }
+
+    /// The pattern for which the layer's settings were written.
+    pub(crate) fn written_pattern(&self) -> Option<&RoutePattern> {
+        self.extends.as_ref().or(self.pattern.as_ref())
+    }
+
+    /// Whether the layer's own pattern is a route, even if no wider one has its requests.
+    pub(crate) fn is_published(&self) -> bool {
+        let has_action = |it: &RouteSettings| {
+            OrOff::of(&it.rewrite).is_some()
+                || OrOff::of(&it.redirect).is_some()
+                || OrOff::of(&it.respond).is_some()
+        };
+        !self.is_implied || self.destination.is_some() || self.settings.is_some_and(has_action)
     }
 
     /// Whether the layer says where its requests go.
@@ -197,6 +298,11 @@ impl<'a> Layers<'a> {
     /// The layers whose settings apply to a route, in their order.
     pub(crate) fn covering(&self, route: &RoutePattern) -> Vec<&'a RouteLayer<'a>> {
         self.overlapping(route).into_iter().filter(|layer| layer.covers(route)).collect()
+    }
+
+    /// Where a route's requests go.
+    fn destination(&self, route: &RoutePattern) -> Option<&'a Destination> {
+        self.covering(route).into_iter().rev().find_map(|it| it.destination.as_ref())
     }
 
     /// The layer from which a route's `allow` comes.
@@ -274,7 +380,7 @@ fn rank(layers: &mut [RouteLayer<'_>]) {
 }
 
 /// A route as a layer for this method sees it.
-fn as_seen(route: &RoutePattern, verb: Verb) -> RoutePattern {
+pub(crate) fn as_seen(route: &RoutePattern, verb: Verb) -> RoutePattern {
     let is_included = (route.verb, verb) == (Verb::Head, Verb::Get);
     RoutePattern { verb: if is_included { verb } else { route.verb }, path: route.path.clone() }
 }

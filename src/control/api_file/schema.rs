@@ -6,7 +6,7 @@ use schemars::transform::RecursiveTransform;
 use serde_json::{Value, json};
 
 use crate::settings::Settings;
-use turnpike_model::json::take;
+use turnpike_model::json::{members, take};
 
 /// The top-level keys that cannot be `off`, because the word would mean something else.
 pub(crate) const NEVER_OFF: [&str; 7] =
@@ -25,10 +25,9 @@ pub fn schema() -> Value {
     for (pointer, words) in [
         ("/properties/plans", json!([null, "off", false, SHARED])),
         ("/properties/routes", json!([null, "off", false])),
-        ("/properties/environments", json!([null])),
         ("/definitions/Portal/properties/offers", json!([null])),
     ] {
-        if let Some(entry) = root.pointer_mut(&format!("{pointer}/additionalProperties")) {
+        if let Some(entry) = entry_at(&mut root, pointer) {
             *entry = json!({"anyOf": [entry, {"enum": words}]});
         }
     }
@@ -45,7 +44,28 @@ pub fn schema() -> Value {
         let all = root.pointer_mut(pointer).and_then(Value::as_object_mut).into_iter().flatten();
         all.filter(|(name, _)| !NEVER_OFF.contains(&name.as_str())).for_each(|it| allow_off(it.1));
     }
+    // Only the top level has a name, and only a file with what services share lacks one.
+    let own = members(&root["properties"])
+        .filter(|it| !["name", "environments"].contains(&it.0.as_str()));
+    let own: Value =
+        own.map(|(key, _)| (key, json!({"$ref": format!("#/properties/{key}")}))).collect();
+    let environment =
+        json!({"type": ["object", "null"], "properties": own, "additionalProperties": false});
+    if let Some(entry) = entry_at(&mut root, "/properties/environments") {
+        *entry = environment;
+    }
+    let shared = json!({"propertyNames": {"enum": ["plans", "portal", "environments"]}});
+    root["anyOf"] = json!([{"required": ["name"]}, shared]);
     root
+}
+
+/// The schema of the entries of a mapping, whose keys may have a pattern.
+fn entry_at<'a>(root: &'a mut Value, pointer: &str) -> Option<&'a mut Value> {
+    let mapping = root.pointer_mut(pointer)?;
+    match mapping.get("patternProperties") {
+        Some(_) => mapping["patternProperties"].as_object_mut()?.values_mut().next(),
+        None => mapping.get_mut("additionalProperties"),
+    }
 }
 
 fn allow_off(setting: &mut Value) {

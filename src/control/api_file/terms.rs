@@ -65,6 +65,7 @@ pub(crate) fn of_service(service: &Service) -> SettingValues {
         ("attacks", json!(attacks)),
         ("backend-host", json!(host)),
         ("cache", json!(cache)),
+        ("unlisted", json!(service.rejects_unlisted().then_some("reject"))),
         ("compress", json!(compresses.then_some("on"))),
         ("cors", json!(own_cors.then_some("backend"))),
         ("deny", json!(Some(deny).filter(|it| !it.is_empty()))),

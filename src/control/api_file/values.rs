@@ -106,15 +106,15 @@ values! {
     /// An address or a CIDR block.
     Network(IpNet) = network, {"type": "string", "examples": ["192.0.2.0/24"]};
     /// The origin of a web page.
-    Origin(String) = origin, {"type": "string", "examples": ["https://app.example.com", "backend"]};
+    Origin(String) = origin, {"type": "string", "pattern": "://|^(backend|\\*|null)$", "examples": ["https://app.example.com", "backend"]};
     /// An HTTP method.
     Method(String) = method, {"type": "string", "examples": ["GET", "POST"]};
     /// The URL of a backend, and the path with which it was written.
     BackendUrl((Url, BackendPath)) = backend, {"type": "string", "pattern": WEB_URL, "examples": ["http://localhost:8000"]};
     /// A path and a query with the variables of a route.
-    Rewrite(String) = rewrite, {"type": "string", "pattern": "^/", "examples": ["/api/{rest}"]};
+    Rewrite(String) = rewrite, {"type": "string", "pattern": "^/([^/]|$)", "examples": ["/api/{rest}"]};
     /// A URL, or a path within the service, with the variables of a route.
-    Location(String) = location, {"type": "string", "pattern": format!("^/|{WEB_URL}"), "examples": ["/new/{rest}"]};
+    Location(String) = location, {"type": "string", "pattern": format!("^/([^/]|$)|{WEB_URL}"), "examples": ["/new/{rest}"]};
     /// The status of a response.
     Status(u16) = |text| status(text).ok_or("expected a status from 200 to 599".into()), {"type": "integer", "minimum": 200, "maximum": 599};
     /// The status of a redirect.
@@ -129,7 +129,7 @@ values! {
     Scope(String) = scope, {"type": "string"};
     /// A host name, and the prefix of a service's paths.
     Address(ServiceAddress) = address,
-        {"type": "string", "pattern": "^[a-zA-Z0-9-]+(\\.[a-zA-Z0-9-]+)+(/[-._a-zA-Z0-9]+)*/?$", "examples": ["api.example.com/orders"]};
+        {"type": "string", "pattern": "^(\\*|[a-zA-Z0-9-]+(\\.[a-zA-Z0-9-]+)+)(/[-._a-zA-Z0-9]+)*/?$", "examples": ["api.example.com/orders"]};
     /// The name of a header, in lowercase, or `*`.
     HeaderName(String) = header_name, {"type": "string"};
     /// The name of a header that a mapping may change.
@@ -141,7 +141,7 @@ values! {
     /// The name of a portal.
     PortalName(String) = portal_name, {"type": "string"};
     /// A key of `routes`.
-    RouteKey(RoutePattern) = crate::pattern::parse, {"type": "string"};
+    RouteKey(RoutePattern) = crate::pattern::parse, {"type": "string", "pattern": "^([a-zA-Z]+ +)?/[^* ?]*$"};
 }
 
 fn scalar(value: Value) -> Result<String, String> {
@@ -341,9 +341,11 @@ fn address(text: &str) -> Result<ServiceAddress, String> {
     };
     let is_name = host.rsplit_once('.').is_some_and(|it| it.1.parse::<u32>().is_err());
     let host = require(
-        host.len() <= 253 && is_name && host.split('.').all(is_label),
+        host == ServiceAddress::ANY_HOST
+            || host.len() <= 253 && is_name && host.split('.').all(is_label),
         host,
-        "a host name such as api.example.com, or api.example.com/orders",
+        "a host name without a port, such as api.example.com or api.example.com/orders; for \
+         localhost or an IP address, write \"*\"",
     )?;
     let is_segment = |it: &str| !it.trim_matches('.').is_empty() && is_alphanumeric_or(it, "-._");
     let is_valid = prefix.is_none_or(|it| it.len() <= MAX_PREFIX && it.split('/').all(is_segment));

@@ -86,6 +86,7 @@ impl WantedApi {
             }
             service.routes.insert(pattern, route);
         }
+        published::drop_redundant(&mut service, &layers);
         // An entry of `routes` and the document may name a route's variables differently.
         let keys: BTreeMap<_, _> =
             service.routes.keys().map(|it| (it.shape(), it.to_string())).collect();
@@ -98,10 +99,8 @@ impl WantedApi {
         service.pools = pools.map(|pool| (pool.name.clone(), pool)).collect();
         check_counts(&file, &service)?;
         let mut plans = options::plans(&file)?;
-        if plans.is_empty()
-            && file.shared_plans.is_empty()
-            && service.routes.values().any(|it| it.auth.needs_key)
-        {
+        let needs_key = service.routes.values().any(|it| it.auth.needs_key);
+        if needs_key && plans.is_empty() && file.shared_plans.is_empty() {
             plans.insert(DEFAULT_PLAN.to_owned(), PlanLimits::default());
         }
         options::check_offers(&file, &plans)?;
@@ -128,6 +127,11 @@ impl WantedApi {
     /// The host of each of the file's [addresses](Environment::addresses).
     pub fn hosts(&self) -> impl Iterator<Item = HostSettings<'_>> {
         hosts::all(&self.file, &self.inputs)
+    }
+
+    /// Whether the file's top level says what callers need.
+    pub fn states_auth(&self) -> bool {
+        self.file.settings.auth.is_some()
     }
 
     /// Whether the service has plans of its own or shared ones.
@@ -219,8 +223,12 @@ fn read_document(
     let by_default = file.settings.validate != Some(Flag(false));
     let of_some = file.settings.routes.values().any(|route| route.validate == Some(Flag(true)));
     let chosen = |route: &RoutePattern| {
-        let own =
-            layers.covering(route).into_iter().rev().find_map(|it| it.settings?.validate.as_ref());
+        let own = layers
+            .covering(route)
+            .into_iter()
+            .rev()
+            .filter(|it| !it.is_implied)
+            .find_map(|it| it.settings?.validate.as_ref());
         own.map_or(by_default, |it| it.0)
     };
     ApiDocument::read(text.as_bytes(), &file.name(), (by_default || of_some).then_some(chosen))
@@ -229,8 +237,11 @@ fn read_document(
 
 /// The inputs that backends get. A server has one set of TLS settings, whichever route calls it.
 fn secrets(file: &Environment, layers: &[RouteLayer<'_>]) -> Result<Vec<SecretUse>, FileError> {
-    let by_key: HashMap<_, _> =
-        layers.iter().filter(|it| it.destination.is_some()).map(|it| (it.key, it)).collect();
+    let by_key: HashMap<_, _> = layers
+        .iter()
+        .filter(|it| it.destination.is_some() && !it.is_implied)
+        .map(|it| (it.key, it))
+        .collect();
     let (mut all, mut sources) = (Vec::new(), HashMap::new());
     for input in file.inputs().into_iter().filter(|it| it.keys[0] != "domain") {
         let Some(layer) = by_key.get(input.route()) else { continue };

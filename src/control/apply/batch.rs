@@ -10,9 +10,9 @@ use crate::messages::{ApplyRequest, Preview, Review, Subject};
 use crate::review::{Attempt, Attempted};
 use crate::rights::Rights;
 use crate::shared::Sharing;
-use crate::staged::Staged;
-use crate::{portal, removal};
-use turnpike_api_file::{Folder, SettingDifference, digest};
+use crate::staged::{Staged, base_name};
+use crate::{handover, plans, portal, removal};
+use turnpike_api_file::{Folder, SettingDifference, WantedApi, digest};
 use turnpike_catalog::keys;
 use turnpike_control::wire::Error;
 use turnpike_model::service::ServiceRecord;
@@ -55,13 +55,14 @@ impl Batch<'_> {
         }
         let (pruned, records): (Vec<_>, Vec<_>) =
             Box::pin(self.prune(staged)).await?.into_iter().unzip();
-        Box::pin(self.write_hosts(staged, &mut services, &records)).await?;
+        let hosts = Box::pin(self.write_hosts(staged, &mut services, &records)).await?;
         let records = Vec::from_iter(services.iter().map(|it| (&it.before, &it.record)));
         Box::pin(shared.finish(staged, &records, &mut reviews)).await?;
         for service in &services {
             service.lock(staged).await?;
         }
         reviews.extend(services.into_iter().map(|it| it.review).chain(pruned));
+        handover::review(staged, (request, folder), &hosts, &mut reviews)?;
         let changes = reviews.iter().map(|it| {
             json!([it.name, it.api, Vec::from_iter(it.differences.iter().map(identity))])
         });
@@ -77,12 +78,13 @@ impl Batch<'_> {
         Ok(Preview { reviews, token, is_applied })
     }
 
+    /// Returns the hosts at which the services were before.
     async fn write_hosts(
         self,
         staged: &Staged<'_>,
         services: &mut [Attempted],
         pruned: &[ServiceRecord],
-    ) -> Result<(), Error> {
+    ) -> Result<HashSet<String>, Error> {
         let former = services.iter().map(|it| &it.before).chain(pruned);
         let former = former.flat_map(|it| &it.addresses).map(|it| it.host.clone()).collect();
         let tenants = self.folder.services.iter().zip(services);
@@ -91,7 +93,9 @@ impl Batch<'_> {
             record: &it.record,
             review: &mut it.review,
         });
-        hosts::write(staged, self.rights, &mut Vec::from_iter(tenants), &former).await
+        hosts::write(staged, self.rights, &mut Vec::from_iter(tenants), &former)
+            .await
+            .map(|()| former)
     }
 
     /// The API of each service, if it has one.
@@ -146,19 +150,19 @@ impl Batch<'_> {
             if !record.environments.is_empty() {
                 staged.write(&keys::service(name), &record).await?;
             } else if let Some(found) = Found::of_file(staged, name, "", None).await? {
+                let refusal = self.protect_keys(staged, &found)?;
                 let kept = Box::pin(removal::remove(staged, name, &found, &mut portals)).await?;
+                let note = |(plan, (_, name)): (&String, &(_, String))| {
+                    format!("the plan {plan} stays for its keys and usage, as {name}")
+                };
                 let review = Review {
                     subject: Subject::PrunedService,
                     name: name.to_owned(),
                     file: found.api.file.unwrap_or_default(),
                     api: Some(record.api.to_string()),
                     differences: vec![SettingDifference::new("name", Some(name.to_owned()), None)],
-                    notes: kept
-                        .iter()
-                        .map(|(plan, it)| {
-                            format!("the plan {plan} stays for its keys and usage, as {}", it.1)
-                        })
-                        .collect(),
+                    notes: kept.iter().map(note).collect(),
+                    refusal,
                     ..Review::default()
                 };
                 all.push((review, record));
@@ -166,6 +170,30 @@ impl Batch<'_> {
             tokio::task::yield_now().await;
         }
         portal::publish(staged, portals).await.map(|()| all)
+    }
+
+    /// Refuses to prune a service with keys whose file is not gone, but describes another service now.
+    fn protect_keys(
+        self,
+        staged: &Staged<'_>,
+        Found { record, api, .. }: &Found,
+    ) -> Result<Option<String>, Error> {
+        let is_successor = |it: &&WantedApi| {
+            it.file.base_name == record.base_name
+                || Some(base_name(&it.file_name)) == api.file.as_deref()
+                    && staged.real.catalog.read(|all| !all.exists(&keys::service(&it.file.name())))
+        };
+        let has_keys =
+            plans::current(staged, record)?.iter().any(|it| plans::has_keys(staged, &it.1.id));
+        let successor = self
+            .folder
+            .services
+            .iter()
+            .find(is_successor)
+            .filter(|_| has_keys && !self.request.remove_plans_with_keys);
+        Ok(successor.map(|it| {
+            format!("the file now describes {}, so the keys of {} would stop working; restore the service, or add --remove-plans-with-keys", it.file.name(), api.name)
+        }))
     }
 }
 

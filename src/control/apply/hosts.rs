@@ -206,7 +206,8 @@ impl Host<'_> {
             }
             None => {}
         }
-        if self.rights.commits && self.others().next().is_some() {
+        let is_shared = address.host == ServiceAddress::ANY_HOST || self.others().next().is_some();
+        if self.rights.commits && is_shared {
             self.rights.apply(&format!("/domains/{}", address.host))?;
         }
         let older = || {

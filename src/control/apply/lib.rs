@@ -13,6 +13,7 @@ mod removal;
 mod review;
 
 mod completion;
+mod handover;
 mod hosts;
 mod shared;
 

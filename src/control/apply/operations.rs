@@ -109,7 +109,18 @@ impl<'a> ServiceCall<'a> {
         let shared = record.shared_plans.keys().map(|name| (name.as_str(), json!("shared")));
         others.extend(own.chain(shared).map(|(name, it)| (format!("plans.{name}"), it)));
         others.retain(|name, value| name != "owner" && (name != "stage" || value != USUAL_STAGE));
-        let losses = takeover.map(|it| it.losses).unwrap_or_default();
+        let mut losses = takeover.map(|it| it.losses).unwrap_or_default();
+        for plan in staged.control.catalog.values(&keys::shared_plans())? {
+            if record.shared_plans.get(&plan.name) == Some(&plan.id) {
+                others.extend(
+                    (plan.portal.is_some() && record.portal.is_none())
+                        .then(|| ("portal".to_owned(), json!("off"))),
+                );
+                losses.extend(plan.environment.map(|it| {
+                    format!("the environment of its shared plans; apply it with --env {it}")
+                }));
+            }
+        }
         Ok(Answer::json(
             200,
             json!({"file": write_file(name, &served, &others), "missing": losses}),

@@ -75,7 +75,10 @@ impl Attempt<'_> {
         let offering = self.shared.portal_of(&record).filter(|_| !file.is_off(&["portal"]));
         portal::write(staged, file.portal(), offering, &mut record).await?;
         review.refuse(shared::change_owner(&mut record.owner, request));
-        record.environments.insert(request.environment.clone().unwrap_or_default());
+        record.environments.retain(|_| record.owner == found.record.owner);
+        record.environments.extend(
+            request.owner.as_ref().map(|_| request.environment.clone().unwrap_or_default()),
+        );
         record.base_name.clone_from(&file.base_name);
         let stage = staged.require(&keys::api_stage(&record.api, &record.stage))?;
         let mut changed = SettingDifference::between(&before, &settings(staged, &record, &stage)?);
@@ -106,6 +109,16 @@ impl Attempt<'_> {
         }
         let mut with_keys = plans::write(staged, wanted, record).await?;
         let named = self.shared.named_by(wanted)?;
+        if let Some((name, _)) = record
+            .shared_plans
+            .iter()
+            .find(|(name, id)| named.get(*name).is_some_and(|it| it != *id))
+        {
+            let problem = format!(
+                "the service has the plan {name} of another environment; use that --env, or add `environments` to the file"
+            );
+            return Err(Error::conflict(wanted.error(&["plans"], problem).to_string()));
+        }
         let left = record.shared_plans.iter().filter(|(name, id)| named.get(*name) != Some(id));
         with_keys.extend(left.filter(|it| plans::has_keys(staged, it.1)).map(|it| it.0.clone()));
         record.shared_plans = named;
@@ -255,7 +268,7 @@ impl Attempt<'_> {
     fn refusal(&self, omissions: &[String], with_keys: &str) -> Option<String> {
         if !omissions.is_empty() && !self.request.allow_unprotected {
             return Some(format!(
-                "{}, or state it in the file, as with `auth: none` or `allow: off`",
+                "{}, or state it in the file, as with `auth: none`, `allow: off` or `clients: off`",
                 refusal("apply", omissions)
             ));
         }

@@ -55,15 +55,19 @@ impl Sharing<'_> {
         for file in &folder.shared {
             reviews.push(self.write_file(file, &mut shared.all).await?);
         }
-        for (_, plan) in shared
-            .all
-            .clone()
-            .into_iter()
-            .filter(|it| folder.shared_plan(&it.0).is_none() && it.1.owner == request.owner)
+        for (_, plan) in
+            shared.all.clone().into_iter().filter(|it| folder.shared_plan(&it.0).is_none())
         {
-            let index = match reviews.iter().position(|it| base_name(&it.file) == plan.file) {
+            let is_own = request.owner.is_some() && plan.owner == request.owner;
+            let is_its_file =
+                |it: &SharedFile| is_own || it.plans.keys().any(|it| plan.siblings.contains(it));
+            let of_file = folder
+                .shared
+                .iter()
+                .position(|it| base_name(&it.file_name) == plan.file && is_its_file(it));
+            let index = match of_file {
                 Some(index) => index,
-                None if request.prune => {
+                None if request.prune && is_own => {
                     reviews.push(review_of(&plan.file));
                     reviews.len() - 1
                 }
@@ -102,7 +106,8 @@ impl Sharing<'_> {
             };
             let refusal = change_owner(&mut own.owner, self.request);
             review.refuse(refusal.map(|why| format!("the plan {name}: {why}")));
-            own.file = base_name(file_name).to_owned();
+            (own.file, own.siblings) =
+                (base_name(file_name).to_owned(), plans.keys().cloned().collect());
             let offered = file.portal().filter(|it| it.offers().any(|it| it.0 == name));
             self.write_plan(&mut own, limits, portal.as_ref().zip(offered)).await?;
             all.insert(name.clone(), own);
@@ -189,9 +194,9 @@ impl Sharing<'_> {
                 )));
             }
         };
-        let (environment, file, owner, portal) =
-            (self.request.environment.clone(), String::new(), None, None);
-        Ok(SharedPlan { id, name: name.to_owned(), environment, file, owner, portal })
+        let (name, environment) = (name.to_owned(), self.request.environment.clone());
+        let (file, siblings, owner, portal) = Default::default();
+        Ok(SharedPlan { id, name, environment, file, siblings, owner, portal })
     }
 
     /// Some plans in a file's terms.

@@ -113,6 +113,7 @@ fn of_api(opening: &ApiOpening) -> Vec<String> {
         | ApiOpening::Deny
         | ApiOpening::PerAddress
         | ApiOpening::Attacks
+        | ApiOpening::Unlisted
         | ApiOpening::Uncompared => Vec::new(),
     }
 }

@@ -87,7 +87,7 @@ def test_a_folder_with_every_kind_of_route(folder, backend):
     text = text.replace("FIRST", str(ports[0])).replace("SECOND", str(ports[1]))
     (folder.path / "orders.yaml").write_text(text)
     offers = {"name": "Acme", "offers": {"gold": {"price": "$49 per month"}}}
-    folder.write_file("plans", {"plans": {"gold": {"quota": "6/day"}}, "portal": offers})
+    folder.write_file("plans", {"plans": {"gold": {"quota": "7/day"}}, "portal": offers})
     domain = {"name": f"{folder.host}/users", "certificate": "api.pem", "key": "api.key"}
     folder.write(
         "users", domain=domain, backend=f"http://{backend}", plans=["gold"], openapi="a.json"
@@ -104,6 +104,7 @@ def test_a_folder_with_every_kind_of_route(folder, backend):
     assert (first.text, first.headers["location"]) == ("/1", "/orders/next")
     cookies = ["a=1; Path=/orders", "__Host-b=1; Path=/; Secure"]
     assert first.headers.get_all("set-cookie") == cookies
+    assert call("/orders/old/").status == 401 and call("/orders/billing", headers=key).status == 503
     assert call("/orders/v1/a%2Fb?c", headers=key).json()["path"] == "/api/a%2Fb?c"
     moved = call("/orders/old/a?b")
     assert (moved.status, moved.headers["location"]) == (308, "/orders/new/a?b")
@@ -205,7 +206,7 @@ def test_an_owner_prunes_only_its_own_services_of_one_environment(folder, tmp_pa
     (folder.path / "bad.yml").write_text("name: bad\nbakend: http://a\n")
     assert "bad.yml: line 2" in folder.run("apply", "--yes", *live, status=1).stderr
     (folder.path / "bad.yml").unlink()
-    assert "because its file b.yaml is gone" in folder.run("diff", *live, status=3).stdout
+    assert "b-live is deleted" in folder.run("diff", *live, status=3).stdout
     assert folder.apply("--env", "live")["pruned"] == [] and len(names()) == 5
     assert [it["name"] for it in folder.apply(*live)["pruned"]] == [f"{folder.id}-b-live"]
     assert names() == ["a-live", "a-test", "b-test", "c"]
@@ -218,6 +219,43 @@ def test_an_owner_prunes_only_its_own_services_of_one_environment(folder, tmp_pa
     assert "stays for its keys" in str(folder.apply(*live, "--remove-plans-with-keys"))
     (folder.path / "a.yaml").unlink()
     assert "has no API file" in folder.run("apply", "--yes", *live, status=1).stderr
+
+
+def test_no_address_loses_its_guard_to_another_service(folder, backend):
+    url, prune = f"http://{backend}", ["--yes", "--owner", folder.id, "--prune"]
+    folder.write("site", "", backend=url, routes={"/private": {"allow": "192.0.2.1"}})
+    folder.write("admin", "/admin", backend=url, auth="key").apply(*prune[1:])
+    new_key(folder.node, f"{folder.id}-admin-default")
+    folder.write("reports", "/private/reports", backend=url)
+    assert "with fewer checks" in folder.run("apply", *prune, status=1).stderr
+    (folder.path / "reports.yaml").unlink()
+    domain = {"name": f"{folder.host}/admin", "tls": False}
+    folder.write_file("admin", {"name": "renamed", "domain": domain, "backend": url, "auth": "key"})
+    assert "would stop working" in folder.run("apply", *prune, status=1).stderr
+    (folder.path / "admin.yaml").unlink()
+    assert "with fewer checks" in folder.run("apply", *prune, status=1).stderr
+    assert [folder.call(it).status for it in ("/admin/a", "/private/reports")] == [401, 403]
+
+
+def test_a_service_for_all_other_hosts(folder, backend):
+    routes = {"/p/{id}": {"rewrite": "/index?id={id}&role=guest"}}
+    folder.write("named", "", backend=f"http://{backend}/named")
+    folder.write("any", backend=f"http://{backend}", domain="*", routes=routes)
+    first = folder.apply()["services"][0]
+    assert fetch(first["url"] + "/a").json()["path"] == "/a"
+    assert folder.call("/a").json()["path"] == "/named/a"
+    for host, is_known in ("localhost", True), ("chosen.example", False):
+        echoed = folder.call("/p/1?Role=admin&id[]=2&b=3", headers={"Host": host}).json()
+        assert echoed["path"] == "/index?id=1&role=guest&b=3"
+        assert (echoed["headers"]["Host"][0].split(":")[0] == host) == is_known
+    settings = {"backend": f"http://{backend}/kept", "backend-host": "public", "domain-only": True}
+    routes = {"/v1/{rest+}": {"rewrite": "/api/{rest}"}}
+    folder.write("any", domain="*/kept", routes=routes, **settings).apply()
+    for end, path in ("", ""), ("/", "/"), ("/v1", "/api"), ("/v1/", "/api/"):
+        echoed = folder.call(f"/kept{end}", headers={"Host": "chosen.example"}).json()
+        assert (echoed["path"], echoed["headers"]["Host"]) == (f"/kept{path}", ["chosen.example"])
+    folder.run("delete", "--yes", only="any.yaml")
+    assert folder.call("/a", headers={"Host": "localhost"}).status == 403
 
 
 def test_compression(folder):

@@ -37,6 +37,8 @@ pub struct ApiAccess {
     pub checks_host: bool,
     /// Whether the authorizer names the API key, and not the caller.
     pub takes_key_from_authorizer: bool,
+    /// Whether requests without a route reach the backend, if that is a setting.
+    pub forwards_unlisted: Option<bool>,
     /// The rules for addresses and attacks.
     pub firewall: FirewallRules,
     /// The API's settings in tags whose effect on access is unknown.
@@ -92,6 +94,7 @@ pub(super) fn openings(table: &AccessTable, earlier: &AccessTable) -> Vec<ApiOpe
         is_private,
         checks_host,
         takes_key_from_authorizer,
+        forwards_unlisted,
         firewall,
         other_tags,
     } = &table.api;
@@ -116,6 +119,10 @@ pub(super) fn openings(table: &AccessTable, earlier: &AccessTable) -> Vec<ApiOpe
             before.disables_default_endpoint && !disables_default_endpoint,
         ),
         (ApiOpening::PrivateEndpoint, before.is_private && !is_private),
+        (
+            ApiOpening::Unlisted,
+            (before.forwards_unlisted, *forwards_unlisted) == (Some(false), Some(true)),
+        ),
         (ApiOpening::HostCheck, before.checks_host && !checks_host),
         (ApiOpening::KeySource, moves_key && keyed().next().is_some()),
         (ApiOpening::Credential, table.routes.iter().any(gains_credential)),

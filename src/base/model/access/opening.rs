@@ -72,6 +72,8 @@ pub enum ApiOpening {
     KeySource,
     /// The backend gets its credential through an open route.
     Credential,
+    /// Requests without a route reach the backend.
+    Unlisted,
     /// The list of allowed addresses.
     Allow,
     /// The list of denied addresses.
@@ -163,6 +165,7 @@ impl fmt::Display for ApiOpening {
             Self::KeySource => "take API keys from another source",
             Self::Credential => "let anyone use the backend's credential through an open route",
             Self::Allow => "allow more addresses",
+            Self::Unlisted => "publish all paths",
             Self::Deny => "deny fewer addresses",
             Self::PerAddress => "lift the limit of each address",
             Self::Attacks => "block fewer attacks",

@@ -210,9 +210,21 @@ impl RoutePattern {
         };
         let mut pieces = template.split('{');
         let start = pieces.next().unwrap_or_default().to_owned();
-        pieces
-            .filter_map(|it| it.split_once('}'))
-            .fold(start, |all, (name, rest)| all + &value(name).unwrap_or_default() + rest)
+        pieces.filter_map(|it| it.split_once('}')).fold(start, |mut all, (name, rest)| {
+            let value = value(name).unwrap_or_default();
+            // For `/a` itself, `/b/{rest}` is `/b`. The request's own trailing slash is added later.
+            let is_below_root =
+                all.rsplit("://").next().is_some_and(|it| it.matches('/').count() > 1);
+            if value.is_empty()
+                && narrower.path != "/"
+                && is_below_root
+                && !all.contains('?')
+                && (rest.is_empty() || rest.starts_with(['/', '?', '#']))
+            {
+                all.truncate(all.trim_end_matches('/').len());
+            }
+            all + &value + rest
+        })
     }
 
     /// The path as it follows the backend's URL in an integration.

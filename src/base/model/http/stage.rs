@@ -63,6 +63,8 @@ pub struct ServiceStage {
     /// The only domain names that serve the stage; empty if all addresses do.
     #[serde(default)]
     pub only_hosts: BTreeSet<String>,
+    /// Whether backends may see any host that a caller names, if the service takes all hosts.
+    pub trusts_any_host: bool,
 }
 
 /// Settings of one route, or of all routes; absent members were never set.

@@ -170,6 +170,11 @@ impl Service {
         firewall
     }
 
+    /// Whether the service publishes only the routes that its file lists.
+    pub fn rejects_unlisted(&self) -> bool {
+        self.document.is_none() && !self.routes.is_empty() && !self.has_all_paths()
+    }
+
     /// Whether every path has a route for every method.
     pub fn has_all_paths(&self) -> bool {
         let shapes: BTreeSet<_> = self.routes.keys().map(RoutePattern::shape).collect();

@@ -18,7 +18,7 @@ pub struct ServiceRecord {
     pub base_name: String,
     /// The owner that may prune the service.
     pub owner: Option<String>,
-    /// The environments whose applies include the service; an empty name stands for none. A file
+    /// The environments whose applies by that owner include the service; an empty name stands for none. A file
     /// without environments is part of each.
     pub environments: BTreeSet<String>,
     /// The file's plans by name, and those that it has lost and that still have keys or usage.
@@ -89,6 +89,9 @@ pub struct ServiceAddress {
 }
 
 impl ServiceAddress {
+    /// The host that stands for all hosts that name no other API.
+    pub const ANY_HOST: &str = "*";
+
     /// The rest of another address below this one, which is empty if both are equal.
     pub fn rest_of<'a>(&self, other: &'a Self) -> Option<&'a str> {
         let rest = other.prefix.strip_prefix(&self.prefix).filter(|_| self.host == other.host)?;
@@ -124,6 +127,8 @@ pub struct SharedPlan {
     pub environment: Option<String>,
     /// The name of the file.
     pub file: String,
+    /// The names of all plans of that file. Another file may have the same name, but not these plans.
+    pub siblings: BTreeSet<String>,
     /// The owner that may prune the plan.
     pub owner: Option<String>,
     /// The ID of the portal that offers the plan, and shows its services.

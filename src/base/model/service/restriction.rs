@@ -68,6 +68,7 @@ impl Service {
         is_newer: bool,
     ) -> Result<BTreeMap<RoutePattern, ServiceRoute>, Irreconcilable> {
         let hides_new = is_newer && other.routes.values().any(|it| !it.auth.is_open());
+        let hides_unlisted = other.rejects_unlisted() && self.has_all_paths();
         let sides = [&self.routes, &other.routes].map(with_head);
         let [ours, theirs] = sides.each_ref().map(|it| Router::new(Routing::GreedyLast, it));
         let restrict = |pattern: &RoutePattern| {
@@ -76,7 +77,7 @@ impl Service {
                 Some((_, others)) => {
                     self.restricted_route((pattern, own), (other, others), is_newer)?
                 }
-                None if hides_new && own.auth.is_open() => return Ok(None),
+                None if hides_unlisted || hides_new && own.auth.is_open() => return Ok(None),
                 None => own.clone(),
             };
             route.action = route.action.map(|it| it.narrowed(known, pattern));

@@ -42,6 +42,7 @@ impl Service {
             cors,
             has_open_preflights,
             firewall: firewall.rules(),
+            forwards_unlisted: self.document.is_none().then(|| !self.rejects_unlisted()),
             ..ApiAccess::default()
         };
         let usual = firewall.allow.as_ref().map(|it| Arc::new(Networks::new(it)));

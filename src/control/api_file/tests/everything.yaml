@@ -21,13 +21,19 @@ headers:
   request: {x-tenant: acme, x-debug: null}
   response: {x-version: 1.10}
 cache: {ttl: 5m, headers: [x-tenant]}
+compress: on
 logs: on
+unlisted: reject
 routes:
   GET /health: {auth: none, backend: http://localhost:8001, rate: 1/second}
   /admin/{rest+}:
     auth: {key: true, jwt: {scopes: admin}}
     headers: {request: {x-admin: "yes"}}
     cost: {json: [$.usage.input, $..output], reserve: 4000}
+  /old/{rest+}: {redirect: "/new/{rest}"}
+  /v1/{rest+}: {rewrite: "/api/{rest}", allow: 192.0.2.1, limits: {per-address: 5/minute, body: 10KB}}
+  GET /gone: {respond: {status: 410, body: Gone}}
+tests: {request: GET /gone, from: 192.0.2.7, expect: 403}
 portal: {name: Shop, offers: {free: {price: $0, approval: true}}}
 environments:
   production:
@@ -41,5 +47,6 @@ environments:
     headers: {request: {x-tenant: live}}
     routes:
       /admin/{rest+}: {rate: 1/second}
-    domain: api.example.com
+    domain: [api.example.com/shop, shop.example.com]
+    domain-only: on
     rollout: {steps: [10, 50], hold: 5m, max-error-rate: +0.5%, max-slowdown: off}

@@ -18,6 +18,7 @@ use turnpike_model::id::lowercase_alphanumeric;
 use turnpike_model::rest::{
     DomainName, EndpointAccessMode, EndpointType, IpAddressType, MutualTls, RoutingMode, label,
 };
+use turnpike_model::service::ServiceAddress;
 
 /// Maximum number of domain names of an account: AWS's own limit is 120.
 const MAX_DOMAIN_NAMES: usize = 10_000;
@@ -224,7 +225,9 @@ pub(crate) async fn create(
     domain: &mut DomainName,
     key: Option<&str>,
 ) -> Result<(), Error> {
-    check(domain)?;
+    if !control.catalog.is_staged() || domain.name != ServiceAddress::ANY_HOST {
+        check(domain)?;
+    }
     let label = domain.label();
     let at = keys::domain_name(&label);
     let edit = control.catalog.read(|documents| {

@@ -509,7 +509,7 @@ fn path(located: &Located) -> (Cow<'_, str>, usize) {
         false => Cow::Owned([slash, rest].concat()),
     };
     let whole = match form {
-        Form::DomainName => {
+        Form::DomainName | Form::AnyHost => {
             let keeps_slashes = stage.is_transparent && path.contains("%2F");
             let normalize = if keeps_slashes { normalized_within_segments } else { normalized };
             let decoded = is_http.then(|| normalize(sent)).flatten();

@@ -176,7 +176,7 @@ impl StageActor {
         let mut compiled =
             CompiledStage::of_routes(&sources, &sides, &deployment, &mut self.carried_over)?;
         compiled.web_acls.extend(firewall.map(|it| self.parts.web_acls.unstored(it)));
-        compiled.only_hosts.extend(stage.service.iter().flat_map(|it| it.only_hosts.clone()));
+        compiled.set_hosts(stage.service.as_ref());
         Ok(Some((compiled, sources.size(), pools)))
     }
 

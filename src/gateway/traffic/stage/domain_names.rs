@@ -20,6 +20,7 @@ use turnpike_model::readings;
 use turnpike_model::rest::{
     BasePathMapping, DomainName, EndpointAccessMode, RoutingMode, RoutingRule, name_in_label,
 };
+use turnpike_model::service::ServiceAddress;
 use turnpike_observe::per_thread::Local;
 
 /// All custom domain names that this node serves. Clones share their contents.
@@ -38,6 +39,8 @@ struct Hosts {
     exact: Table<String, Arc<BasePaths>>,
     /// Wildcard names, by what follows `*.`.
     wild: Table<String, Arc<BasePaths>>,
+    /// The name for all hosts that name no API.
+    any: Option<Arc<BasePaths>>,
     /// Private domain names that have an access association, by name and then by label. Several
     /// may have the same name.
     private: Table<String, BTreeMap<String, Arc<BasePaths>>>,
@@ -157,6 +160,11 @@ impl DomainNames {
         hosts.exact.get(&*host).or_else(covered).map(Local::of)
     }
 
+    /// The mappings of the hosts that name no API.
+    pub(crate) fn of_any_host(&self) -> Option<Local<BasePaths>> {
+        self.hosts.load().any.as_ref().map(Local::of)
+    }
+
     /// The hosts and path prefixes that lead to a stage for every caller. Wildcard names, private
     /// names and names with mutual TLS are left out.
     pub(crate) fn entrances(&self, api: &ApiId, stage: &StageName) -> Vec<(String, String)> {
@@ -234,7 +242,7 @@ impl Hosts {
     fn mapped_paths(&self) -> Table<String, BTreeSet<MappedPath>> {
         let mut found = Table::<String, BTreeSet<_>>::default();
         let private = self.private.values().flat_map(BTreeMap::values);
-        for paths in self.exact.values().chain(self.wild.values()).chain(private) {
+        for paths in self.exact.values().chain(self.wild.values()).chain(&self.any).chain(private) {
             let mut add = |base_path: &str, api: &ApiId, stage: Option<&StageName>| {
                 let slash = if base_path.is_empty() { "" } else { "/" };
                 let base_path = [slash, base_path].concat();
@@ -282,6 +290,8 @@ impl Hosts {
         self.by_api.take();
         if name_in_label(name) != name {
             return self.set_private(name, base_paths);
+        } else if name == ServiceAddress::ANY_HOST {
+            return self.any = base_paths.map(Arc::new);
         }
         let (hosts, name) = match name.strip_prefix("*.") {
             Some(rest) => (&mut self.wild, rest),
@@ -370,6 +380,11 @@ impl BasePaths {
     /// Where a request leads: by the first rule that matches it, or else by a mapping.
     pub fn route<'a>(&'a self, head: &'a Head) -> Option<Destination<'a>> {
         self.route_path(head, head.uri.path())
+    }
+
+    /// Whether a path starts with one of the base paths.
+    pub(crate) fn has_prefix_of(&self, path: &str) -> bool {
+        self.longest(path).is_some_and(|((base_path, _), _)| !base_path.is_empty())
     }
 
     /// Where a request leads by the other readings of its path, and by their other cases. `None` if

@@ -25,10 +25,16 @@ pub(crate) fn find<'a>(
         return Ok(address);
     }
     *base_paths = names.find_locally(host, || endpoint(context?));
-    match base_paths {
-        Some(base_paths) => mapped(base_paths, request),
-        None => of_other(names, host, path).ok_or_else(|| unknown(names, host)),
+    let mut form = Form::DomainName;
+    if base_paths.is_none() {
+        if let Some(address) = of_other(names, host, path) {
+            return Ok(address);
+        }
+        (*base_paths, form) =
+            (names.of_any_host().filter(|_| !names.is_private(host)), Form::AnyHost);
     }
+    let address = mapped(base_paths.as_ref().ok_or_else(|| unknown(names, host))?, request)?;
+    Ok(Address { form, ..address })
 }
 
 /// The ID of the VPC endpoint through which a caller reaches private domain names.

@@ -24,6 +24,7 @@ use turnpike_mapping::path::normalized;
 use turnpike_model::connection::ConnectionId;
 use turnpike_model::http::DEFAULT;
 use turnpike_model::id::is_url_id;
+use turnpike_model::service::ServiceAddress;
 use turnpike_observe::per_thread::Local;
 
 pub(super) use target::is_path;
@@ -67,7 +68,7 @@ pub(super) fn locate(
             break found?;
         }
     };
-    let form = address.form;
+    let form = form_at(&stage, address.form);
     let side = match connection.filter(|_| stage.base.routes.is_some()) {
         Some(id) => stage.side_of_connection(id),
         None => stage.side_of(&request),
@@ -106,6 +107,11 @@ pub(super) fn locate(
     limit_body(&mut request, limits, outcome.context())?;
     outcome.entrance = Some(Entrance { stage: stage.clone(), path: Rc::clone(&path), form });
     Ok(Located { request, stage, side, path, form })
+}
+
+#[inline(always)]
+fn form_at(stage: &CompiledStage, form: Form) -> Form {
+    if form == Form::AnyHost && stage.trusts_any_host { Form::DomainName } else { form }
 }
 
 #[inline(always)]
@@ -271,7 +277,8 @@ pub(super) fn check_entrance(
         return Err(Refusal::forbidden("the API's execute-api endpoint is disabled"));
     }
     let is_own = |host: &String| {
-        host.eq_ignore_ascii_case(outcome.context().head().host.trim_end_matches('.'))
+        host == ServiceAddress::ANY_HOST
+            || host.eq_ignore_ascii_case(outcome.context().head().host.trim_end_matches('.'))
     };
     if !stage.only_hosts.is_empty()
         && (form.is_default_endpoint() || !stage.only_hosts.iter().any(is_own))

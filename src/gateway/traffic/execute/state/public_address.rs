@@ -69,6 +69,8 @@ impl PublicAddress {
         let own = if *is_by_api { format!("{api}.{public}") } else { public.clone() };
         if host == own || *is_by_api && host == format!("{api}-{stage}.{public}") {
             self.host = host;
+        } else if named.form == Form::AnyHost {
+            self.host = public;
         } else {
             let stage = if stage.starts_with('$') { String::new() } else { format!("/{stage}") };
             self.host = own;

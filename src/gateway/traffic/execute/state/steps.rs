@@ -40,6 +40,8 @@ pub enum Form {
     Other,
     /// A custom domain name.
     DomainName,
+    /// A host that names no API, if a service takes all such hosts. The caller may have chosen it.
+    AnyHost,
     /// A host that names an API and a stage, which only transparent APIs have.
     StageHost,
 }
@@ -48,7 +50,7 @@ impl Form {
     /// Whether it belongs to what AWS calls the default endpoint: the addresses without a custom
     /// domain name, which an API can have disabled.
     pub fn is_default_endpoint(self) -> bool {
-        self != Self::DomainName
+        !matches!(self, Self::DomainName | Self::AnyHost)
     }
 }
 

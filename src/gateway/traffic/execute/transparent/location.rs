@@ -3,6 +3,7 @@
 use std::net::{IpAddr, SocketAddr};
 
 use crate::execute::state::{Context, PublicAddress};
+use crate::stage::BasePaths;
 use turnpike_http::client::Origin;
 use turnpike_http::client::backend::{Call, Exchange};
 use turnpike_http::{FieldValue, Headers, Name};
@@ -16,6 +17,8 @@ struct Responder<'a> {
     base_path: &'a str,
     /// The start of the caller's path within the stage that a rewrite has replaced.
     replaced: &'a str,
+    /// The prefixes of the request's host.
+    neighbors: Option<&'a BasePaths>,
 }
 
 /// Corrects the headers that have URLs of the backend, or the paths of its cookies.
@@ -35,7 +38,8 @@ pub(in crate::execute) fn correct_locations(
         }
         None => ("", forwarding.base_path.as_str()),
     };
-    correct(headers, &Responder { origin: &call.origin, target, base_path, replaced }, public);
+    let (origin, neighbors) = (&call.origin, context.domain.as_deref());
+    correct(headers, &Responder { origin, target, base_path, replaced, neighbors }, public);
 }
 
 /// Two paths without the segments with which both end.
@@ -132,10 +136,10 @@ fn in_cookie(line: &str, correct: &dyn Fn(&str) -> Option<String>) -> Option<Str
 
 /// A cookie for the backend's root has to reach the prefix itself, and no other API on the host.
 fn cookie_path(path: &str, backend: &Responder<'_>, public: &PublicAddress) -> Option<String> {
-    let root = if path.trim_end_matches('/') == backend.base_path { backend.replaced } else { "" };
     let new = match path.trim_end_matches('/') {
-        _ if !path.starts_with('/') => return None,
-        start if start.is_empty() || start == backend.base_path => [&public.prefix, root].concat(),
+        _ if !path.starts_with('/') || backend.has_paths_of(public) => return None,
+        "" => public.prefix.clone(),
+        start if start == backend.base_path => [&public.prefix, backend.replaced].concat(),
         _ => public_path(path, backend, public),
     };
     // A semicolon in the prefix would start an attribute.
@@ -147,9 +151,8 @@ fn cookie_path(path: &str, backend: &Responder<'_>, public: &PublicAddress) -> O
 fn public_path(path: &str, backend: &Responder<'_>, public: &PublicAddress) -> String {
     // A service that reads `X-Forwarded-Prefix` has added the prefix itself.
     let has_prefix = !public.prefix.is_empty() && below(path, &public.prefix).is_some();
-    let has_public_paths = backend.base_path.strip_prefix(&public.prefix) == Some(backend.replaced);
     let (replaced, within) = match below(path, backend.base_path) {
-        _ if has_public_paths => return path.to_owned(),
+        _ if backend.has_paths_of(public) => return path.to_owned(),
         Some(within) if !has_prefix || backend.base_path.len() > public.prefix.len() => {
             (backend.replaced, within)
         }
@@ -165,14 +168,20 @@ fn public_path(path: &str, backend: &Responder<'_>, public: &PublicAddress) -> S
 /// another server.
 fn corrected(url: &str, backend: &Responder<'_>, public: &PublicAddress) -> Option<String> {
     let with_scheme = url.starts_with("//").then(|| format!("http:{url}"));
+    let mut is_whole = false;
     let (start, path) = match Origin::parse(with_scheme.as_deref().unwrap_or(url)) {
         Some((named, path)) if backend.is(&named) || is_public(&named, backend, public) => {
+            is_whole = !backend.is(&named);
             (format!("{}://{}", public.scheme(), public.authority()), path)
         }
         None if url.starts_with('/') && with_scheme.is_none() => (String::new(), url),
         _ => return None,
     };
-    let new = start + &public_path(path, backend, public);
+    // A whole URL with the public host may be meant for another service there.
+    let is_neighbor =
+        |it: &BasePaths| it.has_prefix_of(path.split(['?', '#']).next().unwrap_or(path));
+    let is_meant = is_whole && backend.neighbors.is_some_and(is_neighbor);
+    let new = start + &if is_meant { path.to_owned() } else { public_path(path, backend, public) };
     // Without the backend's base path, a path could begin like the name of another server.
     (new != url && !new.starts_with("//") && !new.starts_with("/\\")).then_some(new)
 }
@@ -190,6 +199,11 @@ fn is_public(named: &Origin, backend: &Responder<'_>, public: &PublicAddress) ->
 }
 
 impl Responder<'_> {
+    /// Whether the backend gets the paths that callers send.
+    fn has_paths_of(&self, public: &PublicAddress) -> bool {
+        self.base_path.strip_prefix(&public.prefix) == Some(self.replaced)
+    }
+
     fn has_port(&self, port: u16) -> bool {
         self.origin.port == port || self.target.is_some_and(|target| target.port() == port)
     }
@@ -251,7 +265,7 @@ mod tests {
             };
             let found = corrected(
                 url,
-                &Responder { origin: &origin, target, base_path, replaced: "" },
+                &Responder { origin: &origin, target, base_path, replaced: "", neighbors: None },
                 &public,
             );
             assert_eq!(found.as_deref(), expected, "{prefix} {base_path} {url}");
@@ -269,7 +283,8 @@ mod tests {
             ("/p", "/a /a", "Set-Cookie", "__host-s=1; Path=/; Secure", ""),
             ("/p", "/a /app/a", "Set-Cookie", "s=é; Path=/app", "s=é; Path=/p"),
             ("", "/a /app/a", "Set-Cookie", "s=1; Path=/app/", "s=1; Path=/"),
-            ("/p", "/a /p/a", "Set-Cookie", "s=1; Path=/", "s=1; Path=/p"),
+            ("/p", "/a /p/a", "Set-Cookie", "s=1; Path=/", ""),
+            ("/p", "/v1/a /a", "Set-Cookie", "s=1; Path=/", "s=1; Path=/p"),
             ("/p", "/a /p/a", "Location", "/other", ""),
             ("/p", "/v1/a /api/a", "Set-Cookie", "s=1; Path=/api", "s=1; Path=/p/v1"),
             ("/p", "/v1/a /api/a", "Location", "/api/b", "/p/v1/b"),
@@ -296,7 +311,7 @@ mod tests {
             headers.append_text(Name::parsed(name.as_bytes()), sent);
             correct(
                 &mut headers,
-                &Responder { origin: &origin, target: None, base_path, replaced },
+                &Responder { origin: &origin, target: None, base_path, replaced, neighbors: None },
                 &public,
             );
             let expected = if expected.is_empty() { sent } else { expected };

@@ -49,7 +49,7 @@ use sources::{compile_methods, compile_routes};
 use turnpike_catalog::{Document, EncodedDocument, Error};
 use turnpike_http::client::{Identity, Kinds, Upstream};
 use turnpike_model::connection::{ConnectionId, PASSTHROUGH_TAG, is_resumable, stream_lifetime};
-use turnpike_model::http::{self, RouteSettings};
+use turnpike_model::http::{self, RouteSettings, ServiceStage};
 use turnpike_model::id::{ApiId, DeploymentId, StageName, is_url_id};
 use turnpike_model::rest::{
     self, Canary, History, PastDeployment, Snapshot, Stage, Strings, USAGE_IDENTIFIER_TAG,
@@ -123,6 +123,8 @@ pub struct CompiledStage {
     pub(crate) web_acls: Vec<StageAcl>,
     /// The only domain names that serve a service; empty if all addresses do.
     pub(crate) only_hosts: BTreeSet<String>,
+    /// Whether any host that leads to the stage counts as its domain name.
+    pub(crate) trusts_any_host: bool,
     /// The settings in the API's current tags.
     pub(crate) api_tags: ApiTags,
     /// The metrics of requests to the stage's own deployment.
@@ -178,6 +180,12 @@ impl<'a> Common<'a> {
 }
 
 impl CompiledStage {
+    /// Takes the rules for hosts from the stage's settings, if it is a service's.
+    pub(super) fn set_hosts(&mut self, service: Option<&ServiceStage>) {
+        self.trusts_any_host = service.is_some_and(|it| it.trusts_any_host);
+        self.only_hosts.extend(service.iter().flat_map(|it| it.only_hosts.clone()));
+    }
+
     /// Compiles a stage of a REST API with its deployment, and the canary's if it has one. Whatever
     /// was compiled before and has not changed is used again.
     pub(super) fn new(
@@ -331,6 +339,7 @@ impl CompiledStage {
             usage_identifier,
             stream_lifetime: stream_lifetime(tags),
             only_hosts: BTreeSet::new(),
+            trusts_any_host: false,
             web_acls: Vec::new(),
             api_tags: ApiTags::default(),
         }
@@ -366,6 +375,7 @@ impl CompiledStage {
             names_key_sources: false,
             stream_lifetime: None,
             only_hosts: BTreeSet::new(),
+            trusts_any_host: false,
             web_acls: Vec::new(),
             api_tags: ApiTags::default(),
         }

@@ -120,6 +120,7 @@ pub(in crate::execute) fn address<'c>(
         .map_or_else(|| Cow::Owned(filled_in(&http.uri, context)), Cow::Borrowed);
     let (origin, mut path, mut own) = split_uri(&url, &http.host)?;
     let rewritten;
+    let is_rewritten = http.forwarding.as_ref().is_some_and(|it| it.rewrite.is_some());
     let appended = match http.forwarding.as_ref().zip(context.kind.public()) {
         Some((forwarding, public)) if let Some(template) = &forwarding.rewrite => {
             rewritten = template.render(&public.path);
@@ -127,6 +128,15 @@ pub(in crate::execute) fn address<'c>(
             check_lenient_path(&rewritten.0)?;
             own = &rewritten.1;
             Some(&*rewritten.0)
+        }
+        // A prefix without a trailing slash is the backend's base path without one.
+        Some((_, public))
+            if public.path == "/"
+                && context.domain.is_some()
+                && path.len() > 1
+                && !context.head().uri.path().ends_with('/') =>
+        {
+            None
         }
         Some((forwarding, public)) => forwarding.appends_path.then_some(&*public.path),
         None => routed.method.is_default_route().then_some(&*routed.path),
@@ -138,9 +148,26 @@ pub(in crate::execute) fn address<'c>(
     let query = match (own, context.head().uri.query().unwrap_or_default()) {
         ("", callers) => Cow::Borrowed(callers),
         (own, "") => Cow::Owned(own.to_owned()),
+        (own, callers) if is_rewritten => Cow::Owned(with_others(own, callers)),
         (own, callers) => Cow::Owned([own, callers].join("&")),
     };
     Ok((origin, path, query))
+}
+
+/// A rewrite's query, and those parameters of the caller that cannot take the place of one of its own.
+fn with_others(own: &str, callers: &str) -> String {
+    // PHP reads `a[]` as `a`, and a dot or a space as `_`. Other servers ignore the case.
+    let name = |pair: &str| {
+        let name = path::decoded(pair.split('=').next().unwrap_or(pair)).to_ascii_lowercase();
+        name.split('[')
+            .next()
+            .unwrap_or_default()
+            .trim_start_matches([' ', '+'])
+            .replace(['.', ' ', '+'], "_")
+    };
+    let fixed = Vec::from_iter(own.split('&').map(name));
+    let others = callers.split('&').filter(|it| it.split(';').all(|it| !fixed.contains(&name(it))));
+    others.fold(own.to_owned(), |all, it| all + "&" + it)
 }
 
 /// A URL with the values of the route's variables. Those in its query can't add parameters.
