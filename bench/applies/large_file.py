@@ -12,6 +12,7 @@ from collections.abc import Callable
 
 from api_files import ApiFile, Calling, Folder
 from conftest import Node, free_port, nodes
+from shared_host import node_seconds, ratios
 from targets import Target
 
 Figures = dict[str, float]
@@ -19,13 +20,7 @@ Figures = dict[str, float]
 
 def cpu_seconds(cluster: list[Node]) -> float:
     """The CPU time of the nodes, and of the commands that have ended."""
-    threads = [
-        it
-        for node in cluster
-        for it in pathlib.Path(f"/proc/{node.process.pid}/task").glob("*/schedstat")
-    ]
-    times = os.times()
-    of_nodes = sum(int(it.read_text().split()[0]) for it in threads) / 1e9
+    times, of_nodes = os.times(), sum(map(node_seconds, cluster))
     return of_nodes + times.children_user + times.children_system
 
 
@@ -141,6 +136,8 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as name, nodes(pathlib.Path(name), 3) as cluster:
         result = folders(cluster, pathlib.Path(name), options.rounds)
         result |= measure(cluster, pathlib.Path(name), options.services, options.rounds)
+    with tempfile.TemporaryDirectory() as name, nodes(pathlib.Path(name), 1) as (node,):
+        result["CPU time of a request"] = ratios(node, pathlib.Path(name))
     print(json.dumps(result, indent=2))
 
 
