@@ -110,7 +110,7 @@ def folders(
         seconds[label].append(time.monotonic() - began)
 
     folder.write_file("plans", {"plans": {"gold": {"quota": "100000/month"}}})
-    folder.write("stays", "", backend=urls[0]).apply()
+    folder.write("stays", "", routes={"/": {"respond": "ok"}}).apply()
     for _ in range(rounds):
         write(200, 0)
         apply("200 new services")

@@ -151,14 +151,17 @@ impl FileChoice {
             change_owner: self.change_owner,
             ..ApplyRequest::default()
         };
-        let mut inputs = Inputs::new(secrecy);
+        let (mut inputs, mut chosen) = (Inputs::new(secrecy), Vec::new());
         for parsed in all {
             match parsed.file.choose(label).with_context(|| parsed.name())? {
-                Some(file) => request.files.push(inputs.read(parsed, &file)?),
+                Some(file) => {
+                    request.files.push(inputs.read(parsed, &file)?);
+                    chosen.push(Ok(file));
+                }
                 None => request.kept.extend(parsed.file.name().map(str::to_owned)),
             }
         }
-        let folder = Folder::new(request.files.clone(), label)?;
+        let folder = Folder::of(chosen.into_iter().zip(request.files.clone()))?;
         ensure!(
             !self.prune || !folder.services.is_empty(),
             "the files have no service, so nothing is pruned; delete the last service by its name"

@@ -12,6 +12,8 @@ use crate::output;
 use turnpike_api_file::{ApiFile, DocumentSource, Environment, FileError, MAX_FILE};
 use turnpike_control::text_file::decode;
 
+/// The size in bytes above which it is cheaper to find out whether a file is named than to parse it.
+const LARGE: u64 = 16 << 10;
 /// Maximum depth of the folders in a folder.
 const MAX_DEPTH: usize = 10;
 /// Maximum number of entries in a folder, with those of its folders.
@@ -83,22 +85,28 @@ pub(super) fn find(paths: &[PathBuf]) -> anyhow::Result<Vec<Parsed>> {
     for path in paths {
         list(path, &mut candidates)?;
     }
-    // A document is usually larger than the file that names it, so that it is never parsed as one.
     candidates.sort();
-    let (mut all, mut failures, mut seen, mut named) =
-        (Vec::new(), Vec::new(), HashSet::new(), HashSet::new());
-    for (_, path) in candidates {
+    let (mut all, mut failures, mut seen) = (Vec::<Parsed>::new(), Vec::new(), HashSet::new());
+    let (mut named, mut searched) = (HashSet::new(), 0);
+    let mut search = |all: &[Parsed], named: &mut HashSet<_>| {
+        let new = all[std::mem::replace(&mut searched, all.len())..].iter();
+        named.extend(new.flat_map(Parsed::named_files).flat_map(|it| it.canonicalize()));
+    };
+    for (size, path) in candidates {
+        // A large document comes after the file that names it, so that it is never parsed as one.
+        if size > LARGE {
+            search(&all, &mut named);
+        }
         let real = path.canonicalize()?;
-        if named.contains(&real) || !seen.insert(real.clone()) {
-            continue;
-        }
-        match Parsed::read(&path) {
-            Ok(parsed) => {
-                named.extend(parsed.named_files().iter().flat_map(|it| it.canonicalize()));
-                all.push(parsed);
+        if !named.contains(&real) && seen.insert(real.clone()) {
+            match Parsed::read(&path) {
+                Ok(parsed) => all.push(parsed),
+                Err(error) => failures.push((real, path, error)),
             }
-            Err(error) => failures.push((real, path, error)),
         }
+    }
+    if !failures.is_empty() {
+        search(&all, &mut named);
     }
     failures.retain(|it| !named.contains(&it.0));
     let (others, mut failures): (Vec<_>, Vec<_>) = failures

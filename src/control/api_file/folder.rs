@@ -56,34 +56,37 @@ fn in_file(name: &str, problem: impl fmt::Display) -> FileError {
 impl Folder {
     /// Reads the settings that the files have in an environment. An error starts with a file's name.
     pub fn new(files: Vec<FileText>, environment: Option<&str>) -> Result<Self, FileError> {
+        let chosen = |text: &str| {
+            let parsed = ApiFile::parse(text.as_bytes())?;
+            parsed.choose(environment)?.map_or_else(|| parsed.select(environment), Ok)
+        };
+        Self::of(files.into_iter().map(|it| (chosen(&it.text), it)))
+    }
+
+    /// Like [`new`](Self::new), for files whose settings are chosen already.
+    pub fn of(
+        files: impl ExactSizeIterator<Item = (Result<Environment, FileError>, FileText)>,
+    ) -> Result<Self, FileError> {
         if files.len() > MAX_FILES {
             return Err(FileError(format!(
                 "one apply can have {MAX_FILES} files; split the folder"
             )));
         }
         let mut folder = Self::default();
-        for file in files {
-            let name = file.name.clone();
-            folder.add(file, environment).map_err(|error| in_file(&name, error))?;
+        for (file, text) in files {
+            let name = text.name.clone();
+            file.and_then(|it| folder.add(it, text)).map_err(|error| in_file(&name, error))?;
         }
         folder.check_names()?;
         folder.check_addresses()?;
         Ok(folder)
     }
 
-    fn add(
-        &mut self,
-        FileText { name, text, document, secrets }: FileText,
-        label: Option<&str>,
-    ) -> Result<(), FileError> {
-        let parsed = ApiFile::parse(text.as_bytes())?;
-        let file = parsed.choose(label)?.map_or_else(|| parsed.select(label), Ok)?;
-        if parsed.name().is_some() {
-            self.services.push(WantedApi {
-                file_name: name,
-                inputs: secrets,
-                ..WantedApi::new(file, document.as_deref())?
-            });
+    fn add(&mut self, file: Environment, text: FileText) -> Result<(), FileError> {
+        let FileText { name, document, secrets, .. } = text;
+        if !file.base_name.is_empty() {
+            let wanted = WantedApi::new(file, document.as_deref())?;
+            self.services.push(WantedApi { file_name: name, inputs: secrets, ..wanted });
             return Ok(());
         }
         let plans = options::plans(&file)?;

@@ -41,6 +41,12 @@ impl<'a> Side<'a> {
         Ok(Self { catalog, needs_clients, apis: apis.collect(), holders: HashMap::new() })
     }
 
+    /// The prefixes that only one side has, or that lead to different APIs.
+    fn prefixes_unlike(&self, other: &Self) -> BTreeSet<String> {
+        let all = self.apis.keys().chain(other.apis.keys());
+        all.filter(|it| self.apis.get(*it) != other.apis.get(*it)).cloned().collect()
+    }
+
     /// The longest prefix that covers another one, and its API.
     fn above(&self, prefix: &str) -> Option<(String, ApiId)> {
         let ends = prefix.match_indices('/').map(|it| it.0).chain([prefix.len()]).rev().chain([0]);
@@ -103,14 +109,7 @@ pub(crate) fn review(
         let (mut before, mut after) =
             (Side::read(&staged.real.catalog, host)?, Side::read(&staged.control.catalog, host)?);
         let loses_clients = before.needs_clients && !after.needs_clients;
-        let prefixes: BTreeSet<_> = before
-            .apis
-            .keys()
-            .chain(after.apis.keys())
-            .filter(|it| before.apis.get(*it) != after.apis.get(*it))
-            .cloned()
-            .collect();
-        for prefix in prefixes {
+        for prefix in before.prefixes_unlike(&after) {
             let Some((old, new)) =
                 before.above(&prefix).zip(after.above(&prefix)).filter(|it| it.0.1 != it.1.1)
             else {
