@@ -70,7 +70,8 @@ class Client:
         """Sends a whole body, as fast as the server lets it, unless that has answered already."""
         body = memoryview(body)
         while body and not self.answers[number].has_ended:
-            most = self.http.local_flow_control_window(number)
+            # A window is negative after the server has shrunk it.
+            most = max(0, self.http.local_flow_control_window(number))
             piece = body[: min(most, self.http.max_outbound_frame_size)]
             if not piece:
                 self.hear()
