@@ -88,15 +88,17 @@ pub(in crate::execute) fn exceeded_limit(refusal: &Refusal, context: &Context) -
 
 #[cold]
 fn describe(refusal: &Refusal, context: &Context) -> Option<String> {
-    let deployed = context.deployed().filter(|it| it.transparency().is_some())?;
+    let deployed = context.deployed()?;
+    let settings = deployed.transparency()?;
     let setting = |key: &str, tag: &str| match deployed.service {
         Some(_) => format!("limits.{key}"),
         None => format!("the API's tag {tag}"),
     };
     if let Some(limit) = refusal.body_limit() {
-        let setting = match context.owner().caps.request == Some(limit) {
-            true => "the node's --max-request-mib".to_owned(),
-            false => setting("body", MAX_REQUEST_TAG),
+        let of_route = context.method().and_then(|it| it.rules()?.max_body);
+        let setting = match limit == settings.max_request || Some(limit) == of_route {
+            true => setting("body", MAX_REQUEST_TAG),
+            false => "the node's --max-request-mib".to_owned(),
         };
         let size = if limit.is_multiple_of(1 << 20) {
             format!("{} MiB", limit >> 20)

@@ -2,6 +2,8 @@
 
 use std::net::{IpAddr, SocketAddr};
 
+use percent_encoding::{CONTROLS, percent_encode};
+
 use crate::execute::state::{Context, PublicAddress};
 use crate::stage::BasePaths;
 use turnpike_http::client::Origin;
@@ -69,7 +71,7 @@ fn correct(headers: &mut Headers, backend: &Responder<'_>, public: &PublicAddres
     for ((name, correction), _) in HEADERS.into_iter().zip(present).filter(|it| it.1) {
         let correct = |url: &str| match name {
             "Set-Cookie" => cookie_path(url, backend, public),
-            _ => corrected(url, backend, public),
+            _ => corrected(&escaped(url), backend, public),
         };
         // As Latin-1, all bytes come back unchanged.
         let lines = headers
@@ -86,6 +88,11 @@ fn correct(headers: &mut Headers, backend: &Responder<'_>, public: &PublicAddres
             }
         }
     }
+}
+
+/// Some servers do not escape other bytes than ASCII.
+fn escaped(latin_1: &str) -> String {
+    percent_encode(&Vec::from_iter(latin_1.chars().map(|it| it as u8)), CONTROLS).to_string()
 }
 
 /// `Link` has its URLs in angle brackets, outside quoted strings (RFC 8288).
@@ -290,7 +297,7 @@ mod tests {
             ("/p", "/v1/a /api/a", "Location", "/api/b", "/p/v1/b"),
             ("/p", "/v1/a /a", "Location", "/b", "/p/v1/b"),
             ("/p", "/v1/a /a", "Location", "/p/v1/b", ""),
-            ("/p", "/a /a", "Location", "/é", "/p/é"),
+            ("/p", "/a /a", "Location", "/é", "/p/%C3%A9"),
             ("/p", "/a /a", "Refresh", "5; URL='/b?c=/d'", "5; URL='/p/b?c=/d'"),
             ("/p", "/a /a", "Refresh", "0,/b", "0,/p/b"),
             ("/p", "/a /a", "Refresh", "5", ""),
