@@ -19,7 +19,9 @@ def cluster(tmp_path):
     """Three nodes, and the relay on the way to the third."""
     relay = Relay()
     with contextlib.ExitStack() as stack:
-        first = Node(tmp_path, 1).start().wait_ready()
+        # Otherwise, glibc keeps freed changes, which would count as memory in use.
+        returning = {"MALLOC_MMAP_THRESHOLD_": str(SIZE // 4)}
+        first = Node(tmp_path, 1, environment=returning).start().wait_ready()
         stack.callback(first.stop)
         others = [Node(tmp_path, number, join=first.address("cluster")) for number in (2, 3)]
         others[0].start().wait_ready()
