@@ -24,7 +24,7 @@ pub(super) struct FileChoice {
     /// One of the files' environments [default: the settings at their top level].
     #[arg(long, value_name = "NAME")]
     env: Option<String>,
-    /// Mark the services and shared plans with this name, such as that of their repository.
+    /// Mark the services and shared plans with this name, for example their repository's.
     #[arg(long, value_name = "NAME")]
     owner: Option<String>,
     /// Also delete the owner's services of this environment whose files are gone.

@@ -16,7 +16,7 @@ use turnpike_control::text_file::decode;
 const LARGE: u64 = 16 << 10;
 /// Maximum depth of the folders in a folder.
 const MAX_DEPTH: usize = 10;
-/// Maximum number of entries in a folder, with those of its folders.
+/// Maximum number of entries in a folder and its subfolders.
 const MAX_ENTRIES: usize = 100_000;
 
 /// An API file whose keys and values are valid.

@@ -24,7 +24,7 @@ pub(super) enum Secrecy {
     Required,
     /// A value that cannot be read is not compared, and the key of a domain name is not read.
     Optional,
-    /// Only certificates are read, to compare those of several files.
+    /// Only certificates are read, so that the files can be compared.
     Public,
 }
 

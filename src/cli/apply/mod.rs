@@ -99,6 +99,9 @@ pub(super) struct Delete {
     /// Delete the API without confirmation.
     #[arg(long)]
     yes: bool,
+    /// Delete it even if another service then passes its requests to the same backend with fewer checks.
+    #[arg(long)]
+    allow_unprotected: bool,
     #[command(flatten)]
     admin: Admin,
     /// Output format.
@@ -260,7 +263,7 @@ impl Diff {
 }
 
 impl Delete {
-    /// The service's name, and the query that names its file.
+    /// The service's name, and the parameter that names its file.
     fn service(&self) -> anyhow::Result<(String, String)> {
         ensure!(
             !self.file.is_dir() || !self.file.to_string_lossy().contains(['.', '/']),
@@ -280,7 +283,7 @@ impl Delete {
             "the file has shared plans; to remove them, apply their folder without it, with --owner and --prune"
         );
         let file = parsed.select(self.env.as_deref())?;
-        Ok((file.name(), format!("?baseName={}", file.base_name)))
+        Ok((file.name(), format!("&baseName={}", file.base_name)))
     }
 
     pub(super) async fn run(&self) -> anyhow::Result<()> {
@@ -289,7 +292,8 @@ impl Delete {
         if !self.yes && !output::confirm(&format!("Delete the API {name}?"))? {
             bail!("the deletion was canceled; nothing was changed");
         }
-        let deleted = remote.call("DELETE", &(path(&name) + &query), None).await?;
+        let target = format!("{}?allowUnprotected={}{query}", path(&name), self.allow_unprotected);
+        let deleted = remote.call("DELETE", &target, None).await?;
         let mut lines = vec![match deleted["api"] {
             Value::Null => format!("there is no API {name}"),
             _ => format!("deleted the API {name}"),

@@ -12,6 +12,7 @@ use turnpike_model::access::{
     AccessTable, ApiOpening, Opening, RouteOpening, RoutePattern, refusal,
 };
 use turnpike_model::id::ApiId;
+use turnpike_model::service::ServiceRecord;
 
 /// A host before or after an apply.
 struct Side<'a> {
@@ -148,11 +149,24 @@ pub(crate) fn review(
                     .insert(0, SettingDifference { opens_access: true, ..difference });
                 let opening =
                     format!("serve {address} by {}, with fewer checks than {}", to.name, from.name);
-                review.refuse((!request.allow_unprotected).then(|| refusal("apply", &[opening])));
+                let command = if request.resources.is_empty() { "deletion" } else { "apply" };
+                review.refuse((!request.allow_unprotected).then(|| refusal(command, &[opening])));
             }
         }
     }
     Ok(())
+}
+
+/// Fails if a deleted service's prefixes fall to a service that gives its backend fewer checks.
+pub(crate) fn check_deletion(
+    staged: &Staged<'_>,
+    name: &str,
+    record: &ServiceRecord,
+) -> Result<(), Error> {
+    let hosts = record.addresses.iter().map(|it| it.host.clone()).collect();
+    let mut reviews = [Review { name: name.to_owned(), ..Review::default() }];
+    review(staged, (&ApplyRequest::default(), &Folder::default()), &hosts, &mut reviews)?;
+    reviews[0].refusal.take().map_or(Ok(()), |why| Err(Error::bad_request(why)))
 }
 
 /// Whether an opening lets strangers in, and the new service's `auth` does not say so.

@@ -83,9 +83,9 @@ pub enum Subject {
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct Review {
-    /// What is compared.
+    /// The kind of item that is compared.
     pub subject: Subject,
-    /// The name of the service, or that of the shared file.
+    /// The service's name, or the shared file's.
     pub name: String,
     /// The name of the file.
     pub file: String,

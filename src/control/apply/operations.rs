@@ -10,7 +10,7 @@ use crate::found::Found;
 use crate::messages::{MISSING_FEATURE, Preview, Subject};
 use crate::rights::Rights;
 use crate::staged::Staged;
-use crate::{hosts, plans, portal, reading, removal, review};
+use crate::{handover, hosts, plans, portal, reading, removal, review};
 use turnpike_api_file::{CertificateSource, WantedApi, write_file};
 use turnpike_catalog::{Feature, keys};
 use turnpike_control::wire::{Answer, Call, Error};
@@ -143,6 +143,9 @@ impl<'a> ServiceCall<'a> {
             portal::publish(&staged, portals).await?;
             for address in &found.record.addresses {
                 hosts::release(&staged, &address.host).await?;
+            }
+            if self.call.parameter("allowUnprotected").as_deref() != Some("true") {
+                handover::check_deletion(&staged, name, &found.record)?;
             }
             staged.commit().await?;
             let ids: Value = kept.iter().map(|(name, it)| (name, json!(it.0))).collect();

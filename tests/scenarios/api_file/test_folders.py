@@ -234,7 +234,11 @@ def test_no_address_loses_its_guard_to_another_service(folder, backend):
     assert "would stop working" in folder.run("apply", *prune, status=1).stderr
     (folder.path / "admin.yaml").unlink()
     assert "with fewer checks" in folder.run("apply", *prune, status=1).stderr
+    delete = ["delete", f"{folder.id}-admin", "--yes"]
+    assert "with fewer checks" in folder.node.command(*delete).stderr
     assert [folder.call(it).status for it in ("/admin/a", "/private/reports")] == [401, 403]
+    assert folder.node.command(*delete, "--allow-unprotected").returncode == 0
+    assert folder.call("/admin/a").status == 200
 
 
 def test_a_service_for_all_other_hosts(folder, backend):
